@@ -1,6 +1,7 @@
 /** Runs the commands of `exec` checks, each at most once at a time. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { untilAborted } from "../../common/async/any-signal.js";
+import { backoffMs } from "../../common/async/backoff.js";
 import { systemClock } from "../../common/async/clock.js";
 import { signalGroups, stopGroups, waitForExit } from "../../common/process/process-group.js";
 import { isRunning, listProcesses, readProcess, type ProcessInfo } from "../../common/process/processes.js";
@@ -28,7 +29,7 @@ type Execution = {
 
 const ABORTED: CommandOutcome = { kind: "aborted", output: "", durationMs: 0 };
 /** The poll interval for a process that survives SIGKILL: it is blocked in the kernel, or belongs to another user. */
-const SURVIVOR_POLL_MS = 250;
+const SURVIVOR_POLL = { firstMs: 1, maxMs: 250 };
 
 /** Shared by the whole process, because a reload, a probe and `duckctl checks run` each create a check of their own. */
 const executions = new Map<string, Execution>();
@@ -88,9 +89,9 @@ async function stop({ pid, stopping }: Execution, killAfterMs: number): Promise<
   const groups = groupsOf(stopping).filter((group) => group !== pid);
   if (groups.length > 0) await stopGroups(groups, wait);
   await waitForExit(stopping, wait);
-  for (let pauseMs = 1; stopping.some(isRunning); pauseMs = Math.min(SURVIVOR_POLL_MS, 2 * pauseMs)) {
+  for (let attempt = 1; stopping.some(isRunning); attempt++) {
     signalGroups(groupsOf(stopping), "SIGKILL");
-    await sleep(pauseMs, undefined, { ref: false });
+    await sleep(backoffMs(SURVIVOR_POLL, attempt), undefined, { ref: false });
   }
 }
 

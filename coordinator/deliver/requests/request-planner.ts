@@ -162,7 +162,7 @@ export class RequestPlanner {
     const stored = node.requestFailures;
     if (stored?.phase === "down")
       return stored.requests === 0
-        ? this.#planSkippedNode(node, round)
+        ? this.#planRecall(node, stored, round)
         : this.#planReturn(node, stored, round);
     // Proxies skip a down node while another passes its checks, so its earlier requests are all the evidence there is.
     const samples = hasPassingNode ? this.#history.of(node) : this.#samplesSinceRetry(node);
@@ -184,14 +184,16 @@ export class RequestPlanner {
   #planSkippedNode(node: NodeRecord, { peers, isCoping, nowMs }: Round): Change {
     const { recalls, atMs } = this.#pastOf(node);
     const lastRequestMs = this.#history.of(node).at(-1)?.atMs ?? 0;
-    if (node.requestFailures !== undefined) {
-      if (isCoping && lastRequestMs <= node.requestFailures.sinceMs) return undefined;
-      this.#remember(node, { recalls: recalls + 1, atMs: nowMs });
-      return null;
-    }
     if (!isCoping || (recalls > 0 && nowMs - atMs < backoffMs(RECALL_BACKOFF, recalls))) return undefined;
     const evidence = peers.substitution(Math.max(node.sinceMs, lastRequestMs, this.#startedAtMs));
     return evidence === null ? undefined : { ...evidence, phase: "down", ejections: 0 };
+  }
+
+  /** Returns a skipped node once the others are strained, or a proxy uses it. */
+  #planRecall(node: NodeRecord, { sinceMs }: RequestFailures, { isCoping, nowMs }: Round): Change {
+    if (isCoping && (this.#history.of(node).at(-1)?.atMs ?? 0) <= sinceMs) return undefined;
+    this.#remember(node, { recalls: this.#pastOf(node).recalls + 1, atMs: nowMs });
+    return null;
   }
 
   /** Drops the evidence against a down node once a success refutes it, or the node is due to be tried again. */
