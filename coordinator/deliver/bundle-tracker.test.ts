@@ -8,7 +8,7 @@ const SETTINGS = haproxyConfig({
   frontends: { writes: { bind: [":6380"], options: [], cluster: "cache", role: "primary" } },
 });
 
-/** Returns `isUrgent` and `hasNewPrimary` after the given sequence of rotations. */
+/** Returns `isUrgent` and `isCutover` after the given sequence of rotations. */
 function flagsOf(...renderings: readonly (readonly string[])[]): readonly boolean[] {
   const tracker = new BundleTracker();
   for (const nodes of renderings) {
@@ -21,7 +21,7 @@ function flagsOf(...renderings: readonly (readonly string[])[]): readonly boolea
     };
     tracker.update({ kind: "rendered", ...rendered }, SETTINGS, { term: 1, index: 1 });
   }
-  return [tracker.bundle?.isUrgent === true, tracker.bundle?.hasNewPrimary === true];
+  return [tracker.bundle?.isUrgent === true, tracker.bundle?.isCutover === true];
 }
 
 test("a new primary is urgent, whether or not the old one left earlier", () => {
@@ -32,4 +32,10 @@ test("a new primary is urgent, whether or not the old one left earlier", () => {
 test("the first node of an empty backend is urgent although other backends have nodes; a further one is not", () => {
   assert.deepEqual(flagsOf(["writes/a:1"], ["writes/a:1", "web/a:80"]), [true, false]);
   assert.deepEqual(flagsOf(["web/a:80"], ["web/a:80", "web/b:80"]), [false, false]);
+});
+
+test("only a backend whose nodes are all replaced skips the reload interval", () => {
+  assert.deepEqual(flagsOf(["api/a:1", "web/a:80"], ["api/a:1", "web/b:80"]), [true, true]);
+  assert.deepEqual(flagsOf(["web/a:80", "web/b:80"], ["web/b:80", "web/c:80"]), [true, false]);
+  assert.deepEqual(flagsOf(["api/a:1", "web/a:80"], ["api/a:1"]), [true, false]);
 });

@@ -131,7 +131,7 @@ longTest("a new primary does not wait for a local skip that reload_every delays"
   modes[0] = "unavailable";
   await until(async () => (await readFile(path, "utf8")).includes(" down;"), "a mark");
 
-  const outcome = await paced.apply({ ...bundle([{}, { place: "out" }]), hasNewPrimary: true }, t.signal);
+  const outcome = await paced.apply({ ...bundle([{}, { place: "out" }]), isCutover: true }, t.signal);
 
   assert.equal(outcome.error, "");
   await settlesOn("2");

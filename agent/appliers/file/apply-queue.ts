@@ -22,7 +22,7 @@ export interface ApplyQueue {
   hasNewer(): boolean;
   /** Whether that bundle will be applied without debouncing. */
   hasUrgent(): boolean;
-  /** Aborts when a bundle with a new primary is waiting, so that the current update stops waiting for its reload. */
+  /** Aborts when a bundle with a cutover is waiting, so that the current update stops waiting for its reload. */
   preemption(): AbortSignal;
 }
 
@@ -41,8 +41,8 @@ export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQ
   const exclusively = serialQueue();
   let debounceWakeup: AbortController | null = null;
   let preemption = new AbortController();
-  /** The last update failed to apply a new primary, so no timer may delay the update that replaces it. */
-  let isPrimaryPending = false;
+  /** The last update failed to apply a cutover, so no timer may delay the update that replaces it. */
+  let isCutoverPending = false;
 
   async function drain(): Promise<void> {
     for (;;) {
@@ -51,13 +51,12 @@ export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQ
         const next = waiting;
         waiting = null;
         if (next === null) return false;
-        // The bundle with the new primary may have been replaced by a later one.
-        const hasNewPrimary = preemption.signal.aborted;
-        const bundle =
-          hasNewPrimary || isPrimaryPending ? { ...next.bundle, hasNewPrimary: true } : next.bundle;
+        // The bundle with the cutover may have been replaced by a later one.
+        const isCutover = preemption.signal.aborted;
+        const bundle = isCutover || isCutoverPending ? { ...next.bundle, isCutover: true } : next.bundle;
         preemption = new AbortController();
         const outcome = await execute(bundle, next.signal);
-        isPrimaryPending = hasNewPrimary && outcome.error !== "";
+        isCutoverPending = isCutover && outcome.error !== "";
         if (next.isUrgent && outcome.error !== "") hurry();
         for (const resolve of next.resolvers) resolve(outcome);
         return true;
@@ -73,7 +72,7 @@ export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQ
   }
 
   async function debounce(): Promise<void> {
-    while (waiting !== null && !waiting.isUrgent && !isPrimaryPending && !waiting.signal.aborted) {
+    while (waiting !== null && !waiting.isUrgent && !isCutoverPending && !waiting.signal.aborted) {
       const applyAtMs = Math.min(waiting.lastMs + quietMs, waiting.firstMs + quietMaxMs);
       const waitMs = applyAtMs - clock.monotonicMs();
       if (waitMs <= 0) return;
@@ -104,7 +103,7 @@ export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQ
           waiting.lastMs = nowMs;
           waiting.resolvers.push(resolve);
         }
-        if (bundle.hasNewPrimary === true) preemption.abort();
+        if (bundle.isCutover === true) preemption.abort();
         if (waiting.isUrgent) debounceWakeup?.abort();
         if (isRunning) return;
         isRunning = true;

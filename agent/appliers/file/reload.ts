@@ -133,7 +133,7 @@ async function awaitRateLimit(
 ): Promise<boolean> {
   const allowedAtMs = reloads.lastMs === null ? 0 : reloads.lastMs + target.reloadEveryMs;
   const waitMs = allowedAtMs - clock.monotonicMs();
-  if (waitMs <= 0 || bundle.hasNewPrimary === true) return true;
+  if (waitMs <= 0 || bundle.isCutover === true) return true;
   await withAnySignal([signal, preemption], (either) => clock.sleep(waitMs, either));
   return !signal.aborted && !hasNewer();
 }
