@@ -48,7 +48,7 @@ type Window = {
 };
 
 export class PeerComparison {
-  /** The nodes fail many of their latest requests, or let them wait. */
+  /** In some window, the nodes failed many of their requests or let them wait. */
   readonly areStrained: boolean;
   readonly #samples: ReadonlyMap<NodeRecord, readonly RequestSample[]>;
   readonly #windows: readonly Window[];

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { poolConfigEffects } from "../../../../modules/pools/config-effects.js";
+import { aCluster, aNode, aRecord, aState } from "../../../../test/support/decision-fixtures.js";
 import { nodeRecord } from "../../../../test/support/fake-replica.js";
 import type { BalancerSyncStatus } from "../../../deliver/sync-status.js";
 import type { PoolServerRecord } from "../../../state/model.js";
@@ -34,4 +35,22 @@ test("a long plan names the primary first, and the pool servers and proxies that
     "cluster cache stops its 1 pool server",
     "load balancer edge stops updating its 2 proxies: a1, a2, with 14 open connections",
   ]);
+});
+
+test("a plan says that a replaced node stays only briefly", () => {
+  const node = aNode(1);
+  const before = aState([{ ...aCluster(), nodes: [{ addr: node.addr }] }], [aRecord(node)]);
+  const after = aState([aCluster()], [aRecord(node, { leavesAtMs: 60_000 })]);
+  const effects = configEffectsOf(
+    {
+      before: { ...emptyState(), ...before },
+      after: { ...emptyState(), ...after },
+      admitted: [],
+      evicted: [],
+      balancers: [],
+    },
+    [],
+  );
+
+  assert.match(effects.join(), /is kept briefly, until new nodes can serve/);
 });

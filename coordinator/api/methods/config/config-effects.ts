@@ -69,7 +69,12 @@ function overlapEffects({ before, after }: ConfigPreview): string[] {
   const gone = absent.flatMap(([key, node]) => (next.has(key) ? [] : node));
   return [
     ...perCluster(taken, "already present", (node) => `is already present: ${describeLiveNode(node)}`),
-    ...perCluster(kept, "kept", (node) => `is kept: ${describeLiveNode(node)}`),
+    ...perCluster(
+      kept,
+      "kept",
+      (node) =>
+        `is kept${node.leavesAtMs === undefined ? "" : " briefly, until new nodes can serve"}: ${describeLiveNode(node)}`,
+    ),
     ...perCluster(revived, "added again", () => "is added again: it was removed through the API"),
     ...perCluster(gone, "already removed", () => "is already removed"),
   ];
