@@ -12,7 +12,7 @@ export type Bundle = {
   readonly fencing: FencingToken;
   /** A node was removed or failed over, so the bundle is applied without debouncing. */
   readonly isUrgent: boolean;
-  /** A backend has a new primary, or all its nodes are replaced. Its clients may be failing, so `reload_every` does not apply. */
+  /** A backend has a new primary, or none of its former servers. Clients may be failing, so `reload_every` does not apply. */
   readonly isCutover?: boolean;
   /** Reload the proxy even if nothing has changed. */
   readonly mustReload?: boolean;

@@ -33,9 +33,3 @@ test("the first node of an empty backend is urgent although other backends have 
   assert.deepEqual(flagsOf(["writes/a:1"], ["writes/a:1", "web/a:80"]), [true, false]);
   assert.deepEqual(flagsOf(["web/a:80"], ["web/a:80", "web/b:80"]), [false, false]);
 });
-
-test("only a backend whose nodes are all replaced skips the reload interval", () => {
-  assert.deepEqual(flagsOf(["api/a:1", "web/a:80"], ["api/a:1", "web/b:80"]), [true, true]);
-  assert.deepEqual(flagsOf(["web/a:80", "web/b:80"], ["web/b:80", "web/c:80"]), [true, false]);
-  assert.deepEqual(flagsOf(["api/a:1", "web/a:80"], ["api/a:1"]), [true, false]);
-});

@@ -56,14 +56,12 @@ function urgencyOf(
 ): Pick<Bundle, "isUrgent" | "isCutover"> {
   if (before === null) return { isUrgent: true };
   const gaining = backendsOf(after.routable, (node) => !before.routable.has(node));
-  const losing = backendsOf(before.routable, (node) => !after.routable.has(node));
-  const keeping = backendsOf(before.routable, (node) => after.routable.has(node));
-  const isCutover = (backend: string): boolean =>
-    frontendOf(settings, backend)?.role === "primary" || (losing.has(backend) && !keeping.has(backend));
-  if ([...gaining].some(isCutover)) return { isUrgent: true, isCutover: true };
-  return {
-    isUrgent: losing.size > 0 || keeping.size === 0 || [...gaining].some((backend) => !keeping.has(backend)),
-  };
+  if ([...gaining].some((backend) => frontendOf(settings, backend)?.role === "primary"))
+    return { isUrgent: true, isCutover: true };
+  const isLosing = backendsOf(before.routable, (node) => !after.routable.has(node)).size > 0;
+  if (isLosing || before.routable.size === 0) return { isUrgent: true };
+  const serving = backendsOf(before.routable, () => true);
+  return { isUrgent: [...gaining].some((backend) => !serving.has(backend)) };
 }
 
 /** The backends of the nodes that match `isWanted`. @param nodes Keys of the form `backend/address`. */

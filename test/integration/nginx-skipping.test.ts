@@ -137,6 +137,24 @@ longTest("a new primary does not wait for a local skip that reload_every delays"
   await settlesOn("2");
 });
 
+longTest("reload_every does not keep nginx on servers that were all replaced, step by step", async (t) => {
+  const { applier, make, bundle, responses, settlesOn } = await serving(t);
+  applier.close?.();
+  const paced = make(3_600_000);
+  const out = { place: "out" } as const;
+  await paced.apply(bundle([{}, out, out]), t.signal);
+  await settlesOn("0");
+  const overlapping = paced.apply(bundle([{}, {}, out]), t.signal);
+  await sleep(500);
+  assert.equal(await responses(), "0", "other changes still wait");
+
+  const replacing = paced.apply(bundle([out, {}, {}]), t.signal);
+
+  await settlesOn("1 2");
+  await overlapping;
+  assert.equal((await replacing).error, "");
+});
+
 longTest("the user's backup serves only when all other servers fail", async (t) => {
   const { apply, modes, send, responses, settlesOn } = await serving(t);
   await apply([{}, {}, { attributes: { backup: true } }]);

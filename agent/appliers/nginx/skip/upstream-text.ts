@@ -26,7 +26,7 @@ export type CheckedServer = {
   readonly isMarked: boolean;
 };
 
-const UPSTREAM = /^[ \t]*upstream[ \t]+(\S+)[ \t]*\{\n(?:(?![ \t]*\}).*\n)*/gm;
+export const UPSTREAM = /^[ \t]*upstream[ \t]+(\S+)[ \t]*\{\n(?:(?![ \t]*\}).*\n)*/gm;
 const SERVER = /^([ \t]*)server ([^ ;]+)( [^;]*);/;
 /** Stands for a server whose host name does not resolve. */
 const PLACEHOLDER = "127.0.0.1:1";

@@ -2159,7 +2159,7 @@ export declare type Apply = Message<"clusterduck.v1.Apply"> & {
   mustReload: boolean;
 
   /**
-   * A backend has a new primary, or all its nodes are replaced: do not wait for reload_every.
+   * A frontend with role primary has a new server: do not wait for reload_every.
    *
    * @generated from field: bool has_new_primary = 9;
    */

@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { renderNginx } from "../../../coordinator/render/nginx/render.js";
+import { clusterSlice, nodeSlice, viewOf } from "../../../test/support/haproxy-views.js";
+import { nginxConfig } from "../../../test/support/nginx-golden.js";
+import { isCutover, rotationsOf } from "./cutover.js";
+
+for (const mode of ["file", "include", "marker"] as const)
+  test(`in ${mode} mode, only an update that gives nginx its first usable server is a cutover`, () => {
+    const using = (...hosts: number[]) => {
+      const nodes = [1, 2, 3].map((host) =>
+        nodeSlice(`10.0.0.${host}:80`, hosts.includes(host) ? {} : { place: "out" }),
+      );
+      const config = nginxConfig({ mode, mayBeEmpty: true });
+      const rendering = renderNginx(viewOf(config, [clusterSlice(nodes, { skipsFailing: true })]));
+      assert.equal(rendering.kind, "rendered");
+      return rotationsOf(rendering.files[0]?.text ?? "");
+    };
+
+    assert.equal(isCutover(using(1, 2), using(3)), true);
+    assert.equal(isCutover(using(), using(3)), true);
+    assert.equal(isCutover(using(1, 2), using(2, 3)), false);
+    assert.equal(isCutover(using(1), using()), false);
+    assert.equal(isCutover(new Map(), using(1)), false, "a new upstream has no clients yet");
+  });
