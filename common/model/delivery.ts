@@ -12,8 +12,8 @@ export type Bundle = {
   readonly fencing: FencingToken;
   /** A node was removed or failed over, so the bundle is applied without debouncing. */
   readonly isUrgent: boolean;
-  /** A backend has a new primary, or none of its former servers. Clients may be failing, so `reload_every` does not apply. */
-  readonly isCutover?: boolean;
+  /** A frontend with `role: primary` has a new server. Writes fail until it is applied, so `reload_every` does not delay it. */
+  readonly hasNewPrimary?: boolean;
   /** Reload the proxy even if nothing has changed. */
   readonly mustReload?: boolean;
 };

@@ -26,7 +26,7 @@ export function encodeBundle(bundle: Bundle): Init<typeof pb.ApplySchema> {
     files: bundle.files.map(({ role, name = "", text }) => ({ role, name, content: Buffer.from(text) })),
     ...encodeFencing(bundle.fencing),
     isUrgent: bundle.isUrgent,
-    hasNewPrimary: bundle.isCutover === true,
+    hasNewPrimary: bundle.hasNewPrimary === true,
     mustReload: bundle.mustReload === true,
   };
 }
@@ -60,7 +60,7 @@ export function decodeBundle(wire: pb.Apply): Bundle {
     files: wire.files.map((file) => decodeFile(file, balancer)),
     fencing,
     isUrgent: wire.isUrgent,
-    ...(wire.hasNewPrimary ? { isCutover: true } : {}),
+    ...(wire.hasNewPrimary ? { hasNewPrimary: true } : {}),
     ...(wire.mustReload ? { mustReload: true } : {}),
   };
 }

@@ -8,7 +8,7 @@ const SETTINGS = haproxyConfig({
   frontends: { writes: { bind: [":6380"], options: [], cluster: "cache", role: "primary" } },
 });
 
-/** Returns `isUrgent` and `isCutover` after the given sequence of rotations. */
+/** Returns `isUrgent` and `hasNewPrimary` after the given sequence of rotations. */
 function flagsOf(...renderings: readonly (readonly string[])[]): readonly boolean[] {
   const tracker = new BundleTracker();
   for (const nodes of renderings) {
@@ -21,7 +21,7 @@ function flagsOf(...renderings: readonly (readonly string[])[]): readonly boolea
     };
     tracker.update({ kind: "rendered", ...rendered }, SETTINGS, { term: 1, index: 1 });
   }
-  return [tracker.bundle?.isUrgent === true, tracker.bundle?.isCutover === true];
+  return [tracker.bundle?.isUrgent === true, tracker.bundle?.hasNewPrimary === true];
 }
 
 test("a new primary is urgent, whether or not the old one left earlier", () => {

@@ -53,11 +53,11 @@ function urgencyOf(
   before: Rendered | null,
   after: Rendered,
   settings: BalancerConfig,
-): Pick<Bundle, "isUrgent" | "isCutover"> {
+): Pick<Bundle, "isUrgent" | "hasNewPrimary"> {
   if (before === null) return { isUrgent: true };
   const gaining = backendsOf(after.routable, (node) => !before.routable.has(node));
   if ([...gaining].some((backend) => frontendOf(settings, backend)?.role === "primary"))
-    return { isUrgent: true, isCutover: true };
+    return { isUrgent: true, hasNewPrimary: true };
   const isLosing = backendsOf(before.routable, (node) => !after.routable.has(node)).size > 0;
   if (isLosing || before.routable.size === 0) return { isUrgent: true };
   const serving = backendsOf(before.routable, () => true);

@@ -131,7 +131,7 @@ longTest("a new primary does not wait for a local skip that reload_every delays"
   modes[0] = "unavailable";
   await until(async () => (await readFile(path, "utf8")).includes(" down;"), "a mark");
 
-  const outcome = await paced.apply({ ...bundle([{}, { place: "out" }]), isCutover: true }, t.signal);
+  const outcome = await paced.apply({ ...bundle([{}, { place: "out" }]), hasNewPrimary: true }, t.signal);
 
   assert.equal(outcome.error, "");
   await settlesOn("2");
@@ -153,6 +153,12 @@ longTest("reload_every does not keep nginx on servers that were all replaced, st
   await settlesOn("1 2");
   await overlapping;
   assert.equal((await replacing).error, "");
+
+  // The second change arrives while nginx is loading the first.
+  const leaving = paced.apply(bundle([{}, out, out]), t.signal);
+  await sleep(20);
+  await Promise.all([leaving, paced.apply(bundle([out, {}, {}]), t.signal)]);
+  await settlesOn("1 2");
 });
 
 longTest("the user's backup serves only when all other servers fail", async (t) => {

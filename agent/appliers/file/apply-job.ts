@@ -23,7 +23,7 @@ export type ApplyTools = {
   /** Monotonic time of the last reload by this process. */
   readonly reloads: { lastMs: number | null };
   readonly hasNewer: () => boolean;
-  /** Aborts when a newer bundle with a cutover is waiting. */
+  /** Aborts when a newer, urgent bundle is waiting. */
   readonly preemption: AbortSignal;
 };
 

@@ -70,7 +70,7 @@ test("a new primary preempts the running change, and stays marked when a later b
     quietMs: 0,
     quietMaxMs: 0,
     execute: async (wanted) => {
-      seen.push(`${wanted.generation} ${wanted.isCutover === true} ${queue.preemption().aborted}`);
+      seen.push(`${wanted.generation} ${wanted.hasNewPrimary === true} ${queue.preemption().aborted}`);
       if (wanted.generation === "g1") await systemClock.sleep(600_000, queue.preemption());
       return outcomeOf(wanted);
     },
@@ -78,7 +78,7 @@ test("a new primary preempts the running change, and stays marked when a later b
   void queue.submit(bundle(1, true), signal);
   while (seen.length === 0) await systemClock.sleep(1);
 
-  void queue.submit({ ...bundle(2, true), isCutover: true }, signal);
+  void queue.submit({ ...bundle(2, true), hasNewPrimary: true }, signal);
   await queue.submit(bundle(3), signal);
 
   assert.deepEqual(seen, ["g1 false false", "g3 true false"]);
@@ -91,12 +91,12 @@ test("after an update with a new primary fails, no timer delays the next update,
     quietMs: 600_000,
     quietMaxMs: 600_000,
     execute: async (wanted) => {
-      seen.push(`${wanted.generation} ${wanted.isCutover === true}`);
+      seen.push(`${wanted.generation} ${wanted.hasNewPrimary === true}`);
       return { ...outcomeOf(wanted), error: "HAProxy does not respond" };
     },
   });
 
-  await queue.submit({ ...bundle(1, true), isCutover: true }, signal);
+  await queue.submit({ ...bundle(1, true), hasNewPrimary: true }, signal);
   void queue.submit(bundle(2), signal);
   await systemClock.sleep(1);
   await queue.submit(bundle(3, true), signal);

@@ -22,13 +22,15 @@ export interface ApplyQueue {
   hasNewer(): boolean;
   /** Whether that bundle will be applied without debouncing. */
   hasUrgent(): boolean;
-  /** Aborts when a bundle with a cutover is waiting, so that the current update stops waiting for its reload. */
+  /** Aborts when an urgent bundle is waiting, so that the current update stops waiting for its reload. */
   preemption(): AbortSignal;
 }
 
 type PendingUpdate = {
   bundle: Bundle;
   isUrgent: boolean;
+  /** Also if a later bundle has replaced the one with the new primary. */
+  hasNewPrimary: boolean;
   readonly firstMs: number;
   lastMs: number;
   signal: AbortSignal;
@@ -41,8 +43,8 @@ export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQ
   const exclusively = serialQueue();
   let debounceWakeup: AbortController | null = null;
   let preemption = new AbortController();
-  /** The last update failed to apply a cutover, so no timer may delay the update that replaces it. */
-  let isCutoverPending = false;
+  /** The last update failed to apply a new primary, so no timer may delay the update that replaces it. */
+  let isPrimaryPending = false;
 
   async function drain(): Promise<void> {
     for (;;) {
@@ -51,12 +53,12 @@ export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQ
         const next = waiting;
         waiting = null;
         if (next === null) return false;
-        // The bundle with the cutover may have been replaced by a later one.
-        const isCutover = preemption.signal.aborted;
-        const bundle = isCutover || isCutoverPending ? { ...next.bundle, isCutover: true } : next.bundle;
+        const { hasNewPrimary } = next;
+        const bundle =
+          hasNewPrimary || isPrimaryPending ? { ...next.bundle, hasNewPrimary: true } : next.bundle;
         preemption = new AbortController();
         const outcome = await execute(bundle, next.signal);
-        isCutoverPending = isCutover && outcome.error !== "";
+        isPrimaryPending = hasNewPrimary && outcome.error !== "";
         if (next.isUrgent && outcome.error !== "") hurry();
         for (const resolve of next.resolvers) resolve(outcome);
         return true;
@@ -72,7 +74,7 @@ export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQ
   }
 
   async function debounce(): Promise<void> {
-    while (waiting !== null && !waiting.isUrgent && !isCutoverPending && !waiting.signal.aborted) {
+    while (waiting !== null && !waiting.isUrgent && !isPrimaryPending && !waiting.signal.aborted) {
       const applyAtMs = Math.min(waiting.lastMs + quietMs, waiting.firstMs + quietMaxMs);
       const waitMs = applyAtMs - clock.monotonicMs();
       if (waitMs <= 0) return;
@@ -89,6 +91,7 @@ export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQ
           waiting = {
             bundle,
             isUrgent: bundle.isUrgent,
+            hasNewPrimary: false,
             firstMs: nowMs,
             lastMs: nowMs,
             signal,
@@ -103,7 +106,8 @@ export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQ
           waiting.lastMs = nowMs;
           waiting.resolvers.push(resolve);
         }
-        if (bundle.isCutover === true) preemption.abort();
+        waiting.hasNewPrimary ||= bundle.hasNewPrimary === true;
+        if (waiting.isUrgent) preemption.abort();
         if (waiting.isUrgent) debounceWakeup?.abort();
         if (isRunning) return;
         isRunning = true;

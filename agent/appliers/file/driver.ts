@@ -67,6 +67,8 @@ export type ProxyDriver = {
   readonly otherFiles?: (text: string) => readonly string[];
   /** What the operator should check if the proxy reports another generation after a reload. */
   readonly wrongFileHint?: string;
+  /** Whether clients may be failing until the wanted file replaces the loaded one, so that the reload must not wait. */
+  readonly isCutover?: (loaded: string, wanted: string) => boolean;
   /** Reloads the proxy and, where possible, waits until the reload is verified. */
   readonly reload: (context: ReloadContext, outage: SocketOutage | null) => Promise<ReloadOutcome>;
 };

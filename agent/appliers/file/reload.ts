@@ -128,12 +128,13 @@ async function finishReloadDuringOutage(
 
 /** Enforces the reload rate limit. False if cancelled, or if a newer bundle arrived, whose reload covers this one. */
 async function awaitRateLimit(
-  { target, clock, reloads, hasNewer, preemption }: ApplyTools,
-  { bundle, signal }: ApplyJob,
+  { target, proxy, store, clock, reloads, hasNewer, preemption }: ApplyTools,
+  { bundle, desired, signal }: ApplyJob,
 ): Promise<boolean> {
   const allowedAtMs = reloads.lastMs === null ? 0 : reloads.lastMs + target.reloadEveryMs;
   const waitMs = allowedAtMs - clock.monotonicMs();
-  if (waitMs <= 0 || bundle.isCutover === true) return true;
+  if (waitMs <= 0 || bundle.hasNewPrimary === true) return true;
+  if (proxy.isCutover?.((await store.loadLastGood()) ?? "", desired.text) === true) return true;
   await withAnySignal([signal, preemption], (either) => clock.sleep(waitMs, either));
   return !signal.aborted && !hasNewer();
 }

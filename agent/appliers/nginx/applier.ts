@@ -15,7 +15,7 @@ import { checksumOf } from "../file/desired-file.js";
 import { isHeaderLine } from "../file/disk/marker-block.js";
 import { reloadByProcess } from "../reload-by-process.js";
 import { validateStagedFile, validateIncludedFile } from "./validate.js";
-import { isCutover, rotationsOf, type Rotations } from "./cutover.js";
+import { isCutover } from "./cutover.js";
 import { HalfClose } from "./half-close.js";
 import { hostLines, isNginxMainFile, processLinesOf } from "./host-lines.js";
 import { findUnresolved, readDnsError, restoreNames, disableNames } from "./host-names.js";
@@ -28,7 +28,6 @@ import { replaceUpstreamServers, withoutSkipMarks } from "./skip/upstream-text.j
 export function createNginxApplier(options: ApplierOptions): Applier {
   const { path } = options.target;
   let unresolved: ReadonlySet<string> = new Set();
-  let loaded: Rotations = new Map();
   const skipping: SkipLoop = new SkipLoop(options, (edit, signal) => applier.rewrite(edit, signal));
   const applier = createFileApplier(
     driverOf(
@@ -46,15 +45,7 @@ export function createNginxApplier(options: ApplierOptions): Applier {
       const rendered = bundle.files.map(({ text }) => text).join("\n");
       skipping.checks.recheckReturning(rendered);
       [unresolved] = await Promise.all([findUnresolved(rendered), skipping.refresh()]);
-      const wanted = rotationsOf(rendered);
-      const update = isCutover(loaded, wanted) ? { ...bundle, isUrgent: true, isCutover: true } : bundle;
-      const outcome = await applier.apply(update, signal);
-      // A cutover counts even if it fails, so that its retries keep to the rate limit.
-      if (
-        update.isCutover === true ||
-        (outcome.error === "" && outcome.appliedGeneration === bundle.generation)
-      )
-        loaded = wanted;
+      const outcome = await applier.apply(bundle, signal);
       await skipping.refresh();
       return withDnsError(outcome);
     },
@@ -81,6 +72,7 @@ function driverOf(
     link: createProcessLink(options),
     reservesSpace: true,
     read: parseConfig,
+    isCutover,
     forHost: (text, kept) =>
       markSkipped(halfClose.forHost(lines.forHost(disableNames(text, unresolved()), kept))),
     isGenerated: (text) => /^# (nginx configuration|Upstreams) of clusterduck's balancer /m.test(text),

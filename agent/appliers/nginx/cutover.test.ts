@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { renderNginx } from "../../../coordinator/render/nginx/render.js";
 import { clusterSlice, nodeSlice, viewOf } from "../../../test/support/haproxy-views.js";
 import { nginxConfig } from "../../../test/support/nginx-golden.js";
-import { isCutover, rotationsOf } from "./cutover.js";
+import { isCutover } from "./cutover.js";
 
 for (const mode of ["file", "include", "marker"] as const)
   test(`in ${mode} mode, only an update that gives nginx its first usable server is a cutover`, () => {
@@ -15,12 +15,12 @@ for (const mode of ["file", "include", "marker"] as const)
       const config = nginxConfig({ mode, mayBeEmpty: true });
       const rendering = renderNginx(viewOf(config, [clusterSlice(nodes, { skipsFailing: true })]));
       assert.equal(rendering.kind, "rendered");
-      return rotationsOf(rendering.files[0]?.text ?? "");
+      return rendering.files[0]?.text ?? "";
     };
 
     assert.equal(isCutover(using(1, 2), using(3)), true);
     assert.equal(isCutover(using(), using(3)), true);
     assert.equal(isCutover(using(1, 2), using(2, 3)), false);
     assert.equal(isCutover(using(1), using()), false);
-    assert.equal(isCutover(new Map(), using(1)), false, "a new upstream has no clients yet");
+    assert.equal(isCutover("", using(1)), false, "a new upstream has no clients yet");
   });

@@ -1,14 +1,12 @@
 /** Finds the updates whose reload must not wait, because nginx uses no server that is still in rotation. Pure. */
 import { readBundleBlocks } from "../file/disk/marker-block.js";
-import { UPSTREAM } from "./skip/upstream-text.js";
-
-/** The addresses that get traffic, by upstream. */
-export type Rotations = ReadonlyMap<string, ReadonlySet<string>>;
+import { UPSTREAM, withoutSkipMarks } from "./skip/upstream-text.js";
 
 const ENABLED_SERVER = /^\s*server ([^ ;]+)(?=[ ;])(?![^;]* down\b)/;
 
-/** @param rendered The text of a bundle, in any mode. */
-export function rotationsOf(rendered: string): Rotations {
+/** The addresses in rotation, by upstream or marker block. */
+function rotationsOf(text: string): ReadonlyMap<string, ReadonlySet<string>> {
+  const rendered = withoutSkipMarks(text);
   const upstreams = new Map(readBundleBlocks(rendered));
   for (const [block, name = ""] of rendered.matchAll(UPSTREAM)) upstreams.set(name, block.split("\n"));
   return new Map(
@@ -19,8 +17,9 @@ export function rotationsOf(rendered: string): Rotations {
   );
 }
 
-export function isCutover(loaded: Rotations, wanted: Rotations): boolean {
-  return [...loaded].some(([name, used]) => {
+export function isCutover(loadedText: string, wantedText: string): boolean {
+  const wanted = rotationsOf(wantedText);
+  return [...rotationsOf(loadedText)].some(([name, used]) => {
     const servers = [...(wanted.get(name) ?? [])];
     return servers.length > 0 && !servers.some((addr) => used.has(addr));
   });
