@@ -144,3 +144,23 @@ function harness(options: {
 function bundle(index: number, isUrgent = false): Bundle {
   return bundleFixture(`g${index}`, { fencing: { term: 1, index }, isUrgent });
 }
+
+test("an urgent update ends the wait of an older one, but a resend does not make its own generation fail", async () => {
+  let waitEnded: AbortSignal | undefined;
+  const queue = createApplyQueue({
+    clock: systemClock,
+    quietMs: 0,
+    quietMaxMs: 0,
+    execute: async (wanted) => {
+      if (waitEnded === undefined) await systemClock.sleep(10_000, (waitEnded = queue.preemption()));
+      return outcomeOf(wanted);
+    },
+  });
+  void queue.submit(bundle(1, true), signal);
+  await systemClock.sleep(1);
+
+  void queue.submit(bundle(1, true), signal);
+  assert.equal(waitEnded?.aborted, false);
+  await queue.submit(bundle(2, true), signal);
+  assert.equal(waitEnded?.aborted, true);
+});

@@ -40,6 +40,7 @@ type PendingUpdate = {
 export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQueueOptions): ApplyQueue {
   let waiting: PendingUpdate | null = null;
   let isRunning = false;
+  let applyingGeneration: string | null = null;
   const exclusively = serialQueue();
   let debounceWakeup: AbortController | null = null;
   let preemption = new AbortController();
@@ -57,7 +58,9 @@ export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQ
         const bundle =
           hasNewPrimary || isPrimaryPending ? { ...next.bundle, hasNewPrimary: true } : next.bundle;
         preemption = new AbortController();
+        applyingGeneration = bundle.generation;
         const outcome = await execute(bundle, next.signal);
+        applyingGeneration = null;
         isPrimaryPending = hasNewPrimary && outcome.error !== "";
         if (next.isUrgent && outcome.error !== "") hurry();
         for (const resolve of next.resolvers) resolve(outcome);
@@ -107,7 +110,9 @@ export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQ
           waiting.resolvers.push(resolve);
         }
         waiting.hasNewPrimary ||= bundle.hasNewPrimary === true;
-        if (waiting.isUrgent) preemption.abort();
+        // A preempted update reports an error, which would count against a resend of the same generation.
+        const isResend = waiting.bundle.generation === applyingGeneration;
+        if (waiting.hasNewPrimary || (waiting.isUrgent && !isResend)) preemption.abort();
         if (waiting.isUrgent) debounceWakeup?.abort();
         if (isRunning) return;
         isRunning = true;

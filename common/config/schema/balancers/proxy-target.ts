@@ -97,7 +97,7 @@ export const targetKeys = {
   quietMaxMs: defaulted("quiet_max", delay, "2s").describe("Maximum delay that quiet can add to a change"),
   /** Each reload leaves an old worker draining, so this limits their number. */
   reloadEveryMs: defaulted("reload_every", delay, "1s").describe(
-    "Minimum interval between reloads, except for a new Redis primary",
+    "Minimum interval between reloads, except for a new Redis primary, or to give nginx a usable server",
   ),
   statsSocket: nullable("stats_socket", path).describe(
     "HAProxy stats socket, for runtime changes and for verifying the running configuration",
