@@ -127,7 +127,11 @@ function emitSparesEvent(context: ApplyContext, cluster: string, change: Cluster
 function updatePanic(context: ApplyContext, cluster: string): void {
   const { panics } = context.state;
   const config = clusterConfig(context.state, cluster);
-  const nodes = protectedNodes(clusterNodes(context.state, cluster), config);
+  // A node without a first result takes no traffic, so it must not end the panic that keeps the others serving.
+  const countsUnchecked = !panics.has(cluster) || !allows(context.state, "rankedRotation");
+  const nodes = protectedNodes(clusterNodes(context.state, cluster), config).filter(
+    (node) => countsUnchecked || heldStateOf(node) !== "unknown",
+  );
   const bad = nodes.filter((node) => heldStateOf(node) === "down").length;
   const isPanic =
     config !== undefined && nodes.length >= 2 && bad > config.policy.panicThreshold * nodes.length;

@@ -3,7 +3,7 @@ import type { PolicyConfig } from "../../../common/config/schema/cluster.js";
 import { failedRequestsText, requestEvidenceText } from "../../../common/display/request-text.js";
 import type { UnhealthyNode } from "../../../common/model/incident.js";
 import { nodeKey } from "../../../common/model/node.js";
-import type { NodeState } from "../../../common/model/node.js";
+import type { Transition } from "../../../common/model/decision.js";
 import type { RequestFailures } from "../../../common/model/requests.js";
 import { formatSpan } from "../../../common/text/duration.js";
 import { ACCEPTED } from "../context.js";
@@ -38,11 +38,11 @@ export function ejectionEndMs({ sinceMs, ejections }: RequestFailures): number {
   return sinceMs + Math.min(EJECTION_MAX_MS, EJECTION_FIRST_MS * 2 ** (ejections - 1));
 }
 
-/** Drops the evidence when a down node passes its checks again, so that it never delays the return. */
-export function withCurrentFailures(node: NodeRecord, to: NodeState): NodeRecord {
-  return heldStateOf(node) === "down" && (to === "healthy" || to === "degraded")
-    ? withoutFailures(node)
-    : node;
+/** Drops the evidence when a down node passes its checks, or responds after it was gone, so that it never delays the return. */
+export function withCurrentFailures(node: NodeRecord, { to, symptom, isConclusive }: Transition): NodeRecord {
+  const wasGone = node.isConclusive || node.symptom === "unreachable";
+  const isBack = to === "healthy" || to === "degraded" || (wasGone && !isConclusive && symptom === "erring");
+  return heldStateOf(node) === "down" && isBack ? withoutFailures(node) : node;
 }
 
 function withoutFailures({ requestFailures: _dropped, ...node }: NodeRecord): NodeRecord {
