@@ -129,12 +129,11 @@ function updatePanic(context: ApplyContext, cluster: string): void {
   const config = clusterConfig(context.state, cluster);
   // A node without a first result takes no traffic, so it must not end the panic that keeps the others serving.
   const countsUnchecked = !panics.has(cluster) || !allows(context.state, "rankedRotation");
-  const nodes = protectedNodes(clusterNodes(context.state, cluster), config).filter(
-    (node) => countsUnchecked || heldStateOf(node) !== "unknown",
-  );
+  const members = protectedNodes(clusterNodes(context.state, cluster), config);
+  const nodes = members.filter((node) => countsUnchecked || heldStateOf(node) !== "unknown");
   const bad = nodes.filter((node) => heldStateOf(node) === "down").length;
   const isPanic =
-    config !== undefined && nodes.length >= 2 && bad > config.policy.panicThreshold * nodes.length;
+    config !== undefined && members.length >= 2 && bad > config.policy.panicThreshold * nodes.length;
   if (isPanic === panics.has(cluster)) return;
   if (isPanic) panics.set(cluster, { sinceMs: context.atMs, index: context.index });
   else panics.delete(cluster);

@@ -145,7 +145,7 @@ function bundle(index: number, isUrgent = false): Bundle {
   return bundleFixture(`g${index}`, { fencing: { term: 1, index }, isUrgent });
 }
 
-test("an urgent update ends the wait of an older one, but a resend does not make its own generation fail", async () => {
+test("an urgent update ends the wait of an older one, but a resend does not", async () => {
   let waitEnded: AbortSignal | undefined;
   const queue = createApplyQueue({
     clock: systemClock,

@@ -36,7 +36,10 @@ export function applyDecision(context: ApplyContext, command: DecisionCommand): 
     } else if (!hasDetailsOf(node, transition)) {
       // `cutIndex` stays, or the outdated role of a node that was just promoted would count as confirmed.
       const cause = node.symptom === transition.symptom ? node.cause : transition.cause;
-      context.replaceNode({ ...withDetails(withCurrentFailures(node, transition), transition), cause });
+      context.replaceNode({
+        ...withDetails(withCurrentFailures(context, node, transition), transition),
+        cause,
+      });
       hasUpdatedDetails = true;
     }
   }
@@ -112,7 +115,7 @@ function applyTransition(context: ApplyContext, node: NodeRecord, transition: Tr
   // An external server may be a replica in its own deployment, so it joins only as the recorded primary.
   const isJoining = role === "replica" && !isExternalNode(context.state, node);
   context.replaceNode({
-    ...withDetails(withCurrentFailures(node, transition), transition),
+    ...withDetails(withCurrentFailures(context, node, transition), transition),
     state: to,
     heldState: to === "unknown" ? node.heldState : to,
     cause,

@@ -4,12 +4,13 @@ import { failedRequestsText, requestEvidenceText } from "../../../common/display
 import type { UnhealthyNode } from "../../../common/model/incident.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { Transition } from "../../../common/model/decision.js";
+import type { NodeState } from "../../../common/model/node.js";
 import type { RequestFailures } from "../../../common/model/requests.js";
 import { formatSpan } from "../../../common/text/duration.js";
 import { ACCEPTED } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import type { CommandResult, NodeRecord } from "../model.js";
-import { heldStateOf } from "../state.js";
+import { clusterNodes, heldStateOf } from "../state.js";
 import type { SharedErrorsCondition } from "../tier/model.js";
 
 const EJECTION_FIRST_MS = 30_000;
@@ -38,11 +39,25 @@ export function ejectionEndMs({ sinceMs, ejections }: RequestFailures): number {
   return sinceMs + Math.min(EJECTION_MAX_MS, EJECTION_FIRST_MS * 2 ** (ejections - 1));
 }
 
-/** Drops the evidence when a down node passes its checks, or responds after it was gone, so that it never delays the return. */
-export function withCurrentFailures(node: NodeRecord, { to, symptom, isConclusive }: Transition): NodeRecord {
-  const wasGone = node.isConclusive || node.symptom === "unreachable";
-  const isBack = to === "healthy" || to === "degraded" || (wasGone && !isConclusive && symptom === "erring");
-  return heldStateOf(node) === "down" && isBack ? withoutFailures(node) : node;
+/**
+ * Drops the evidence when a down node passes its checks, so that it never delays the return. While all nodes fail their
+ * checks, a response from a server that was gone is enough.
+ */
+export function withCurrentFailures(
+  { state }: ApplyContext,
+  node: NodeRecord,
+  { to, symptom, isConclusive }: Transition,
+): NodeRecord {
+  if (heldStateOf(node) !== "down" || node.requestFailures === undefined) return node;
+  if (isPassing(to)) return withoutFailures(node);
+  const isBack =
+    (node.isConclusive || node.symptom === "unreachable") && !isConclusive && symptom === "erring";
+  const isServing = (other: NodeRecord): boolean => other.overlay === null && isPassing(heldStateOf(other));
+  return isBack && !clusterNodes(state, node.cluster).some(isServing) ? withoutFailures(node) : node;
+}
+
+function isPassing(state: NodeState): boolean {
+  return state === "healthy" || state === "degraded";
 }
 
 function withoutFailures({ requestFailures: _dropped, ...node }: NodeRecord): NodeRecord {

@@ -30,13 +30,15 @@ test("the first results of a new cluster start no panic, and older entries repla
   assert.equal(underWrongCheck(22).configure(config("abcxyz")).state.panics.size, 0);
 });
 
-for (const [past, details, expected] of [
+for (const [past, details, expected, passing = ""] of [
   ["had exited", { isConclusive: true }, "abc"],
   ["was unreachable", { symptom: "unreachable" }, "abc"],
+  ["had exited, and another passes", { isConclusive: true }, "bc", "b"],
   ["was running", {}, "bc"],
 ] as const)
   test(`under a wrong check, the rotation is ${expected} once a server responds that failed requests while it ${past}`, () => {
     const script = underWrongCheck().decide(keys("a"), "down", details);
+    if (passing !== "") script.decide(keys(passing), "healthy");
     const { addr, epoch, cutIndex } = script.state.nodes.get("web/a:1");
     const peers = { requests: 0, failed: 0 };
     const failures = { phase: "down", requests: 9, failed: 9, peers, windowMs: 1_000, ejections: 0 };
@@ -44,3 +46,11 @@ for (const [past, details, expected] of [
 
     assert.equal(inRotation(script.decide(keys("a"), "down", ERRING)), expected);
   });
+
+test("with a low threshold, unchecked nodes do not turn panic mode on and off", () => {
+  const low = (names) => config(names).replace("type: http", "type: http, policy: {panic_threshold: 0.3}");
+  const script = new ScriptedState(low("ax")).decide(keys("a"), "healthy").decide(keys("a"), "down", ERRING);
+
+  assert.equal(inRotation(script), "a");
+  assert.equal(inRotation(script.configure(low("axy"))), "a");
+});
