@@ -69,7 +69,7 @@ export const EVENTS = {
   },
   panic: {
     when: "A cluster entered or left panic mode",
-    data: { isPanic: "true if panic mode is on", bad: "nodes that are down", total: "all nodes" },
+    data: { isPanic: "true if panic mode is on", bad: "nodes that are down", total: "nodes that count" },
   },
   incident: {
     when: "An incident was opened, updated, escalated, acknowledged or resolved",
