@@ -7,7 +7,7 @@ import type { EjectionObstacle, RequestEvidence, RequestFailures } from "../../.
 import type { Command } from "../../state/commands.js";
 import type { NodeRecord, StateView } from "../../state/model.js";
 import { allowedRemovals } from "../../state/nodes/ranking.js";
-import { ejectionEndMs, failsRequests } from "../../state/nodes/request-failures.js";
+import { ejectionEndMs, failsRequests, someNodePasses } from "../../state/nodes/request-failures.js";
 import type { RequestFinding } from "../../state/nodes/request-failures.js";
 import { clusterConfig, clusterNodes, heldStateOf, isActive } from "../../state/state.js";
 import { sharedErrorsConditions } from "../../state/tier/conditions.js";
@@ -137,7 +137,7 @@ export class RequestPlanner {
         : servingSinceMs(this.#history.of(node), nowMs);
     const budget = allowedRemovals(inUse.length, cluster.policy.removalBudget);
     const remaining = inUse.filter((node) => !failsRequests(node, cluster.policy));
-    const hasPassingNode = remaining.some((node) => ["healthy", "degraded"].includes(heldStateOf(node)));
+    const hasPassingNode = someNodePasses(nodes, cluster.policy);
     const isFailing = (node: NodeRecord): boolean =>
       latestFailures(this.#samplesSinceRetry(node), 0, nowMs) !== null;
     const peers = new PeerComparison(

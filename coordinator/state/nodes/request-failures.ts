@@ -10,7 +10,7 @@ import { formatSpan } from "../../../common/text/duration.js";
 import { ACCEPTED } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import type { CommandResult, NodeRecord } from "../model.js";
-import { clusterNodes, heldStateOf } from "../state.js";
+import { clusterConfig, clusterNodes, heldStateOf } from "../state.js";
 import type { SharedErrorsCondition } from "../tier/model.js";
 
 const EJECTION_FIRST_MS = 30_000;
@@ -40,8 +40,8 @@ export function ejectionEndMs({ sinceMs, ejections }: RequestFailures): number {
 }
 
 /**
- * Drops the evidence when a down node passes its checks, so that it never delays the return. While all nodes fail their
- * checks, a response from a server that was gone is enough.
+ * Drops the evidence when a down node passes its checks, so that it never delays the return. Unless `someNodePasses`,
+ * a response from a server that was gone is enough.
  */
 export function withCurrentFailures(
   { state }: ApplyContext,
@@ -52,8 +52,16 @@ export function withCurrentFailures(
   if (isPassing(to)) return withoutFailures(node);
   const isBack =
     (node.isConclusive || node.symptom === "unreachable") && !isConclusive && symptom === "erring";
-  const isServing = (other: NodeRecord): boolean => other.overlay === null && isPassing(heldStateOf(other));
-  return isBack && !clusterNodes(state, node.cluster).some(isServing) ? withoutFailures(node) : node;
+  const policy = clusterConfig(state, node.cluster)?.policy;
+  if (!isBack || policy === undefined) return node;
+  return someNodePasses(clusterNodes(state, node.cluster), policy) ? node : withoutFailures(node);
+}
+
+/** Whether a node passes its checks, has no override, and is not ejected. */
+export function someNodePasses(nodes: readonly NodeRecord[], policy: PolicyConfig): boolean {
+  return nodes.some(
+    (node) => node.overlay === null && isPassing(heldStateOf(node)) && !failsRequests(node, policy),
+  );
 }
 
 function isPassing(state: NodeState): boolean {

@@ -16,6 +16,13 @@ function underWrongCheck(level?: number) {
     .decide(keys("abc"), "down", ERRING);
 }
 
+function failRequests(script, name, phase) {
+  const { addr, epoch, cutIndex } = script.state.nodes.get(`web/${name}:1`);
+  const peers = { requests: 0, failed: 0 };
+  const failures = { phase, requests: 9, failed: 9, peers, windowMs: 1_000, ejections: 0 };
+  script.apply({ type: "noteRequests", cluster: "web", findings: [{ addr, epoch, cutIndex, failures }] });
+}
+
 for (const listed of ["xyz", "abcwxyz"])
   test(`under a wrong check, listing the nodes ${listed} takes no server out before the new ones pass`, () => {
     const script = underWrongCheck().configure(config(listed));
@@ -39,10 +46,7 @@ for (const [past, details, expected, passing = ""] of [
   test(`under a wrong check, the rotation is ${expected} once a server responds that failed requests while it ${past}`, () => {
     const script = underWrongCheck().decide(keys("a"), "down", details);
     if (passing !== "") script.decide(keys(passing), "healthy");
-    const { addr, epoch, cutIndex } = script.state.nodes.get("web/a:1");
-    const peers = { requests: 0, failed: 0 };
-    const failures = { phase: "down", requests: 9, failed: 9, peers, windowMs: 1_000, ejections: 0 };
-    script.apply({ type: "noteRequests", cluster: "web", findings: [{ addr, epoch, cutIndex, failures }] });
+    failRequests(script, "a", "down");
 
     assert.equal(inRotation(script.decide(keys("a"), "down", ERRING)), expected);
   });
@@ -53,4 +57,15 @@ test("with a low threshold, unchecked nodes do not turn panic mode on and off", 
 
   assert.equal(inRotation(script), "a");
   assert.equal(inRotation(script.configure(low("axy"))), "a");
+});
+
+test("a node that passes its checks but fails its requests does not keep a restarted server out", () => {
+  const script = underWrongCheck()
+    .configure(config("abc").replace("type: http", "type: http, policy: {eject_outliers: true}"))
+    .decide(keys("a"), "down", { isConclusive: true })
+    .decide(keys("b"), "healthy");
+  failRequests(script, "a", "down");
+  failRequests(script, "b", "ejected");
+
+  assert.equal(inRotation(script.decide(keys("a"), "down", ERRING)), "ac");
 });
