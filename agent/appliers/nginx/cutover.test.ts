@@ -23,4 +23,12 @@ for (const mode of ["file", "include", "marker"] as const)
     assert.equal(isCutover(using(1, 2), using(2, 3)), false);
     assert.equal(isCutover(using(1), using()), false);
     assert.equal(isCutover("", using(1)), false, "a new upstream has no clients yet");
+
+    const withSorryPage = (...hosts: number[]) =>
+      using(...hosts).replace("server 10.0.0.1:80", "server 10.0.0.9:80 backup;\n$&");
+    assert.equal(isCutover(withSorryPage(1, 2), withSorryPage(3)), true);
+    assert.equal(isCutover(withSorryPage(), withSorryPage(3)), true);
+    assert.equal(isCutover(withSorryPage(1), withSorryPage()), false);
+    const withOwnServer = (host: number) => withSorryPage(host).replace(":80 backup;", ":80;");
+    assert.equal(isCutover(withOwnServer(1), withOwnServer(2)), false);
   });

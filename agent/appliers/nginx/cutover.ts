@@ -1,26 +1,31 @@
-/** Finds the updates whose reload must not wait, because nginx uses no server that is still in rotation. Pure. */
+/** Finds the updates whose reload must not wait: they add a server to an upstream and keep only its backups. Pure. */
 import { readBundleBlocks } from "../file/disk/marker-block.js";
-import { UPSTREAM, withoutSkipMarks } from "./skip/upstream-text.js";
+import { SERVER, UPSTREAM, withoutSkipMarks } from "./skip/upstream-text.js";
 
-const ENABLED_SERVER = /^\s*server ([^ ;]+)(?=[ ;])(?![^;]* down\b)/;
+type EnabledServer = { readonly addr: string; readonly isBackup: boolean };
 
-/** The addresses in rotation, by upstream or marker block. */
-function rotationsOf(text: string): ReadonlyMap<string, ReadonlySet<string>> {
+export function isCutover(loadedText: string, wantedText: string): boolean {
+  const wantedUpstreams = upstreamsOf(wantedText);
+  return [...upstreamsOf(loadedText)].some(([name, lines]) => {
+    const loaded = enabledServersOf(lines);
+    const wanted = new Set(enabledServersOf(wantedUpstreams.get(name) ?? []).map(({ addr }) => addr));
+    const kept = loaded.filter(({ addr }) => wanted.has(addr));
+    return kept.length < wanted.size && kept.every(({ isBackup }) => isBackup);
+  });
+}
+
+/** The lines of each upstream or marker block. */
+function upstreamsOf(text: string): ReadonlyMap<string, readonly string[]> {
   const rendered = withoutSkipMarks(text);
   const upstreams = new Map(readBundleBlocks(rendered));
   for (const [block, name = ""] of rendered.matchAll(UPSTREAM)) upstreams.set(name, block.split("\n"));
-  return new Map(
-    [...upstreams].map(([name, lines]) => [
-      name,
-      new Set(lines.flatMap((line) => ENABLED_SERVER.exec(line)?.[1] ?? [])),
-    ]),
-  );
+  return upstreams;
 }
 
-export function isCutover(loadedText: string, wantedText: string): boolean {
-  const wanted = rotationsOf(wantedText);
-  return [...rotationsOf(loadedText)].some(([name, used]) => {
-    const servers = [...(wanted.get(name) ?? [])];
-    return servers.length > 0 && !servers.some((addr) => used.has(addr));
+function enabledServersOf(lines: readonly string[]): readonly EnabledServer[] {
+  return lines.flatMap((line) => {
+    const [, , addr, parameters = ""] = SERVER.exec(line) ?? [];
+    const isEnabled = addr !== undefined && !parameters.includes(" down");
+    return isEnabled ? { addr, isBackup: parameters.includes(" backup") } : [];
   });
 }

@@ -27,7 +27,7 @@ export type CheckedServer = {
 };
 
 export const UPSTREAM = /^[ \t]*upstream[ \t]+(\S+)[ \t]*\{\n(?:(?![ \t]*\}).*\n)*/gm;
-const SERVER = /^([ \t]*)server ([^ ;]+)( [^;]*);/;
+export const SERVER = /^([ \t]*)server ([^ ;]+)( [^;]*)?;/;
 /** Stands for a server whose host name does not resolve. */
 const PLACEHOLDER = "127.0.0.1:1";
 
