@@ -3,6 +3,9 @@ import { test } from "node:test";
 import type { Applier, ApplyOutcome, Bundle } from "../appliers/applier.js";
 import { createLogger } from "../../common/logging/logger.js";
 import { BundleDispatcher } from "./bundle-dispatcher.js";
+import { createApplyQueue } from "../appliers/file/apply-queue.js";
+import { outcomeOf } from "../../test/support/delivery-fixtures.js";
+import { VirtualClock } from "../../test/support/virtual-clock.js";
 
 function bundle(index: number): Bundle {
   return {
@@ -69,3 +72,36 @@ test("a repeatedly failing update is logged at the first failure, when the error
     ],
   );
 });
+
+for (const [what, quietMs, skipped, expected] of [
+  ["coalesced updates", 100, [], "g3 "],
+  ["updates that leave their reload to the next", 0, ["g1", "g2"], "g3 "],
+  ["updates that are all cut short", 0, ["g1", "g2", "g3"], "g3 skipped"],
+] as const)
+  test(`${what} are reported once`, async () => {
+    const clock = new VirtualClock();
+    const execute = async (wanted) => {
+      await clock.sleep(10);
+      const isUnfinished = skipped.includes(wanted.generation);
+      return { ...outcomeOf(wanted), isUnfinished, error: isUnfinished ? "skipped" : "" };
+    };
+    const queue = createApplyQueue({ clock, quietMs, quietMaxMs: quietMs, execute });
+    const reports: string[] = [];
+    const dispatcher = new BundleDispatcher({
+      proxies: new Map([
+        ["edge", { kind: "haproxy", applier: { apply: (...args) => queue.submit(...args) } }],
+      ]),
+      onOutcome: ({ wantedGeneration, error }) => reports.push(`${wantedGeneration} ${error}`),
+      logger: createLogger({ program: "duck-agent", write: () => undefined }),
+      clock,
+      signal: new AbortController().signal,
+    });
+
+    for (const index of [1, 2, 3]) {
+      dispatcher.offer(bundle(index));
+      await clock.advance(7);
+    }
+    await clock.advance(1_000);
+
+    assert.deepEqual(reports, [expected]);
+  });

@@ -160,6 +160,7 @@ export class BundleDispatcher {
     this.#inFlight.set(balancer, (this.#inFlight.get(balancer) ?? 0) + 1);
     try {
       const outcome = await applier.apply(bundle, signal);
+      if (outcome.isDuplicate === true) return;
       const { appliedGeneration, observedGeneration, error } = outcome;
       this.#logOutcome(balancer, error, outcome);
       this.#states.set(balancer, { balancer, kind, appliedGeneration, observedGeneration, error });

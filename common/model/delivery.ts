@@ -43,6 +43,8 @@ export type ApplyOutcome = {
   readonly method: "reload" | "runtime" | "unchanged" | "restored" | "refused";
   readonly durationMs: number;
   readonly fencing: FencingToken;
+  /** The outcome of a bundle that replaced the caller's. Reporting it too would count one update twice. */
+  readonly isDuplicate?: boolean;
 };
 
 /** The health of a running proxy, independent of its generation. */

@@ -344,7 +344,11 @@ export class BalancerDelivery {
   #sendLocal(target: ProxyDelivery, bundle: Bundle): boolean {
     const { track, signal } = this.#deps;
     if (this.#local === null) return false;
-    track(this.#local.applier.apply(bundle, signal).then((outcome) => target.onOutcome(outcome)));
+    track(
+      this.#local.applier.apply(bundle, signal).then((outcome) => {
+        if (outcome.isDuplicate !== true) target.onOutcome(outcome);
+      }),
+    );
     return true;
   }
 

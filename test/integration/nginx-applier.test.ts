@@ -288,6 +288,21 @@ longTest("a full disk at any step of a change does not stop it, and a warning na
   assert.deepEqual(await answering(), new Set(both));
 });
 
+longTest("an update whose reload is left to the next one reports no failure", async (t) => {
+  const { apply, make, path, answering, webs } = await serving(t);
+  const applier = make({ reloadEveryMs: 2_000 });
+  await apply({ out: [1] }, applier);
+  const before = await readFile(path, "utf8");
+
+  const waiting = apply({ out: [] }, applier);
+  await until(async () => (await readFile(path, "utf8")) !== before, "the file is written");
+  const outcomes = await Promise.all([waiting, apply({ out: [] }, applier)]);
+
+  for (const { error, observedGeneration, wantedGeneration } of outcomes)
+    assert.deepEqual([error, observedGeneration], ["", wantedGeneration]);
+  assert.equal((await answering()).size, webs.length);
+});
+
 longTest("a hung validator does not block a later change", async (t) => {
   const { apply, make, folder, answering, webs } = await serving(t);
   const program = join(folder, "hanging-once");

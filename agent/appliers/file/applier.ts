@@ -45,7 +45,7 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
   let last: { readonly bundle: Bundle; readonly signal: AbortSignal; readonly error: string } | null = null;
   let omitted: readonly string[] = [];
 
-  async function execute(bundle: Bundle, signal: AbortSignal): Promise<ApplyOutcome> {
+  async function execute(bundle: Bundle, signal: AbortSignal): Promise<ApplyOutcome & AttemptResult> {
     const startedMs = clock.monotonicMs();
     let result: AttemptResult;
     try {

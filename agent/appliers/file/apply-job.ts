@@ -12,7 +12,10 @@ import type { ApplierState, ApplierStateStore } from "./applier-state.js";
 export type AttemptResult = Pick<
   ApplyOutcome,
   "method" | "appliedGeneration" | "observedGeneration" | "error" | "warnings"
->;
+> & {
+  /** The reload was skipped. If another update is waiting, its outcome stands for both. */
+  readonly isUnfinished?: boolean;
+};
 
 export type ApplyTools = {
   readonly target: ProxyTargetConfig;

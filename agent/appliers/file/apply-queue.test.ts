@@ -145,7 +145,7 @@ function bundle(index: number, isUrgent = false): Bundle {
   return bundleFixture(`g${index}`, { fencing: { term: 1, index }, isUrgent });
 }
 
-test("an urgent update ends the wait of an older one, but a resend does not", async () => {
+test("an urgent update ends the wait of an older one", async () => {
   let waitEnded: AbortSignal | undefined;
   const queue = createApplyQueue({
     clock: systemClock,
@@ -159,7 +159,6 @@ test("an urgent update ends the wait of an older one, but a resend does not", as
   void queue.submit(bundle(1, true), signal);
   await systemClock.sleep(1);
 
-  void queue.submit(bundle(1, true), signal);
   assert.equal(waitEnded?.aborted, false);
   await queue.submit(bundle(2, true), signal);
   assert.equal(waitEnded?.aborted, true);

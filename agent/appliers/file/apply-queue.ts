@@ -2,6 +2,7 @@ import type { Clock } from "../../../common/async/clock.js";
 import { withAnySignal } from "../../../common/async/any-signal.js";
 import { serialQueue } from "../../../common/async/serial-queue.js";
 import type { ApplyOutcome, Bundle, FencingToken } from "../applier.js";
+import type { AttemptResult } from "./apply-job.js";
 
 export type ApplyQueueOptions = {
   readonly clock: Clock;
@@ -9,7 +10,7 @@ export type ApplyQueueOptions = {
   readonly quietMs: number;
   /** The longest total debounce time, counted from the first bundle. */
   readonly quietMaxMs: number;
-  readonly execute: (bundle: Bundle, signal: AbortSignal) => Promise<ApplyOutcome>;
+  readonly execute: (bundle: Bundle, signal: AbortSignal) => Promise<ApplyOutcome & AttemptResult>;
 };
 
 /** Applies one bundle at a time. Bundles that arrive in the meantime are coalesced, and only the newest is applied. */
@@ -26,6 +27,8 @@ export interface ApplyQueue {
   preemption(): AbortSignal;
 }
 
+type Resolve = (outcome: ApplyOutcome) => void;
+
 type PendingUpdate = {
   bundle: Bundle;
   isUrgent: boolean;
@@ -34,13 +37,14 @@ type PendingUpdate = {
   readonly firstMs: number;
   lastMs: number;
   signal: AbortSignal;
-  readonly resolvers: ((outcome: ApplyOutcome) => void)[];
+  resolve: Resolve;
+  /** The callers whose bundles this one has replaced. */
+  readonly replaced: Resolve[];
 };
 
 export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQueueOptions): ApplyQueue {
   let waiting: PendingUpdate | null = null;
   let isRunning = false;
-  let applyingGeneration: string | null = null;
   const exclusively = serialQueue();
   let debounceWakeup: AbortController | null = null;
   let preemption = new AbortController();
@@ -58,12 +62,9 @@ export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQ
         const bundle =
           hasNewPrimary || isPrimaryPending ? { ...next.bundle, hasNewPrimary: true } : next.bundle;
         preemption = new AbortController();
-        applyingGeneration = bundle.generation;
-        const outcome = await execute(bundle, next.signal);
-        applyingGeneration = null;
+        const { isUnfinished = false, ...outcome } = await execute(bundle, next.signal);
         isPrimaryPending = hasNewPrimary && outcome.error !== "";
-        if (next.isUrgent && outcome.error !== "") hurry();
-        for (const resolve of next.resolvers) resolve(outcome);
+        settle(next, outcome, isUnfinished);
         return true;
       });
       if (!didApply || waiting === null) break;
@@ -71,9 +72,15 @@ export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQ
     isRunning = false;
   }
 
-  /** An urgent update leaves its reload to a newer one, which then carries the removal. */
-  function hurry(): void {
-    if (waiting !== null) waiting.isUrgent = true;
+  function settle(update: PendingUpdate, outcome: ApplyOutcome, isUnfinished: boolean): void {
+    // The next update carries the removal that this one did not apply.
+    if (waiting !== null && outcome.error !== "") waiting.isUrgent ||= update.isUrgent;
+    if (waiting !== null && isUnfinished) {
+      waiting.replaced.push(...update.replaced, update.resolve);
+      return;
+    }
+    for (const resolve of update.replaced) resolve({ ...outcome, isDuplicate: true });
+    update.resolve(outcome);
   }
 
   async function debounce(): Promise<void> {
@@ -98,21 +105,22 @@ export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQ
             firstMs: nowMs,
             lastMs: nowMs,
             signal,
-            resolvers: [resolve],
+            resolve,
+            replaced: [],
           };
         } else {
-          if (!isOlderToken(bundle.fencing, waiting.bundle.fencing)) {
+          if (isOlderToken(bundle.fencing, waiting.bundle.fencing)) waiting.replaced.push(resolve);
+          else {
+            waiting.replaced.push(waiting.resolve);
+            waiting.resolve = resolve;
             waiting.bundle = waiting.bundle.mustReload === true ? { ...bundle, mustReload: true } : bundle;
             waiting.signal = signal;
           }
           waiting.isUrgent ||= bundle.isUrgent;
           waiting.lastMs = nowMs;
-          waiting.resolvers.push(resolve);
         }
         waiting.hasNewPrimary ||= bundle.hasNewPrimary === true;
-        // A preempted update reports an error, which would count against a resend of the same generation.
-        const isResend = waiting.bundle.generation === applyingGeneration;
-        if (waiting.hasNewPrimary || (waiting.isUrgent && !isResend)) preemption.abort();
+        if (waiting.hasNewPrimary || waiting.isUrgent) preemption.abort();
         if (waiting.isUrgent) debounceWakeup?.abort();
         if (isRunning) return;
         isRunning = true;

@@ -40,7 +40,7 @@ export async function reloadAndVerify(
   const { title } = PROXY_RULES[proxy.kind];
   if (!(await awaitRateLimit(tools, job))) {
     const problem = "The reload was skipped because a newer update arrived or clusterduck is stopping";
-    return failedResult("refused", bundle.generation, problem, pending.warnings);
+    return { ...failedResult("refused", bundle.generation, problem, pending.warnings), isUnfinished: true };
   }
   const outcome = await reloadNow(tools, job, pending.outage);
   if (outcome.kind === "skipped") {
