@@ -163,3 +163,19 @@ test("an urgent update ends the wait of an older one", async () => {
   await queue.submit(bundle(2, true), signal);
   assert.equal(waitEnded?.aborted, true);
 });
+
+test("a skipped update keeps its own outcome if the next bundle is an older one", async () => {
+  const clock = new VirtualClock();
+  const execute = async (wanted: Bundle) => {
+    await clock.sleep(10);
+    return { ...outcomeOf(wanted), isUnfinished: wanted.generation === "g2" };
+  };
+  const queue = createApplyQueue({ clock, quietMs: 0, quietMaxMs: 0, execute });
+
+  const newer = queue.submit(bundle(2), signal);
+  await clock.advance(5);
+  void queue.submit(bundle(1), signal);
+  await clock.advance(50);
+
+  assert.deepEqual(await newer, outcomeOf(bundle(2)));
+});

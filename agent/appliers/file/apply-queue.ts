@@ -75,7 +75,7 @@ export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQ
   function settle(update: PendingUpdate, outcome: ApplyOutcome, isUnfinished: boolean): void {
     // The next update carries the removal that this one did not apply.
     if (waiting !== null && outcome.error !== "") waiting.isUrgent ||= update.isUrgent;
-    if (waiting !== null && isUnfinished) {
+    if (isUnfinished && waiting !== null && !isOlderToken(waiting.bundle.fencing, update.bundle.fencing)) {
       waiting.replaced.push(...update.replaced, update.resolve);
       return;
     }
