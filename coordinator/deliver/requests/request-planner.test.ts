@@ -113,7 +113,6 @@ test("by default an outlier is reported within 15 s, once, and stays in rotation
 for (const [name, options, bad, outcome, seconds] of [
   ["one of two", { size: 2 }, [2], "error", 12],
   ["two of three", {}, [1, 3], "error", 12],
-  ["four of five", { size: 5, perSecond: 10 }, [1, 2, 3, 4], "error", 12],
   ["one that fails half", { perSecond: 5 }, [2], 0.5, 12],
   ["one that answers only its check", {}, [2], "hang", 12],
   ["one behind three proxies", { proxies: 3 }, [2], "error", 12],
@@ -130,6 +129,21 @@ for (const [name, options, bad, outcome, seconds] of [
     assert.ok(!web.phases().includes("shared"));
   });
 }
+
+test("four outliers of five are ejected, and return only for short trials", () => {
+  const web = serve({ size: 5, perSecond: 10 });
+  const bad = [1, 2, 3, 4];
+
+  const seconds = Array.from({ length: 120 }, () => {
+    web.play(1, only(bad, "error"));
+    return web.out();
+  });
+
+  assert.ok(seconds.slice(0, 12).some((out) => out.join() === bad.join()));
+  for (const node of bad)
+    assert.ok(seconds.filter((out) => !out.includes(node)).length <= 12, `node ${node}`);
+  assert.ok(!seconds.flat().includes(5) && !web.phases().includes("shared"));
+});
 
 test("each ejection lasts longer, also under a new leader, and a repaired node stays in rotation", () => {
   const web = serve();
@@ -622,3 +636,33 @@ test("some errors, a short pause or a degraded peer do not bring skipped nodes b
   web.play(1, only([1], "lateAnswer"));
   assert.deepEqual(web.out(), [2]);
 });
+
+for (const faultSeconds of [7, 10, 15, 20, 30, 60, 120]) {
+  test(`a needed node that failed for ${faultSeconds} s is then missing no longer than its ejections helped`, () => {
+    const web = serve({ perSecond: 10 });
+    web.script.decide(keyOf(2), "down");
+    const secondsOut = (seconds: number, behaviour?: Behaviour): number =>
+      Array.from({ length: seconds }).filter(() => {
+        web.play(1, behaviour);
+        return web.out().includes(1);
+      }).length;
+
+    const saved = secondsOut(faultSeconds, only([1], "error"));
+    const missing = secondsOut(300);
+
+    assert.ok(saved > 0 && missing <= saved + 1, `saved ${saved} s, missing for ${missing} s`);
+  });
+}
+
+for (const outcome of ["error", "hang"] as const) {
+  test(`early trials do not prolong an ejection once the budget allows it: ${outcome}`, () => {
+    for (const faultSeconds of [15, 25, 45, 120]) {
+      const web = serve({ perSecond: 10 });
+      web.play(faultSeconds, only([1, 2], outcome));
+
+      web.play(Math.max(30, faultSeconds));
+
+      assert.deepEqual(web.out(), [], `${faultSeconds} s`);
+    }
+  });
+}

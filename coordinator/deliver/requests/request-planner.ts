@@ -20,8 +20,8 @@ import type { RequestHistory, RequestSample } from "./request-history.js";
 
 /** A node with this error rate adds so little capacity that the removal budget does not protect it. */
 const USELESS_ERROR_RATE = 0.75;
-/** Beyond the removal budget an ejection lasts only this share of its time, if it is the first or the others do not cope. */
-const NEEDED_EJECTION_SHARE = 1 / 3;
+/** The bounds of an ejection beyond the removal budget. */
+const NEEDED_EJECTION = { minMs: 2_000, strainedMaxMs: 10_000 };
 /** A node that fails again within this time of its recovery continues with its former counts. */
 const RELAPSE_MS = 600_000;
 /** One may be a coincidence, such as a database outage during an ejection. */
@@ -35,6 +35,10 @@ const RECALL_BACKOFF = { firstMs: 15_000, factor: 4, maxMs: RELAPSE_MS / 2 };
 type Change = RequestFinding["failures"] | undefined;
 type Past = {
   readonly ejections: number;
+  /** The last ejection ended early, so the next one takes its number and length. */
+  readonly wasCutShort: boolean;
+  /** When the latest series of ejections and failed trials began. Infinity if unknown. */
+  readonly failingSinceMs: number;
   /** The ejections in a row after which the errors appeared on the other nodes. */
   readonly futile: number;
   /** How often the down node has served a request after it was found to fail them. */
@@ -177,7 +181,7 @@ export class RequestPlanner {
       return { ...evidence, phase: "down", ejections: 0 };
     }
     if (stored === undefined) return isActive(node) ? this.#planSkippedNode(node, round) : undefined;
-    return stored.phase === "ejected" && staysEjected(stored, round) ? undefined : null;
+    return stored.phase === "ejected" && this.#staysEjected(node, stored, round) ? undefined : null;
   }
 
   /** The proxies may skip a down node before any failure is counted. DNS and triggers follow them while the others cope. */
@@ -227,9 +231,13 @@ export class RequestPlanner {
     else if (this.#pastOf(node).futile > 0) this.#remember(node, { futile: 0 });
     if (stored?.phase === "ejected") {
       const isFutile = peers.haveErrorsMoved(stored);
-      if (!isFutile && staysEjected(stored, round) && failsRequests(node, policy)) return undefined;
+      if (!isFutile && this.#staysEjected(node, stored, round) && failsRequests(node, policy))
+        return undefined;
       if (node.overlay === null && failsRequests(node, policy)) round.removalsLeft += 1;
-      this.#remember(node, { futile: isFutile ? this.#pastOf(node).futile + 1 : 0 });
+      this.#remember(node, {
+        futile: isFutile ? this.#pastOf(node).futile + 1 : 0,
+        wasCutShort: nowMs < ejectionEndMs(stored),
+      });
       return { ...stored, phase: "trial" };
     }
     const evidence = peers.outlier(node);
@@ -237,14 +245,36 @@ export class RequestPlanner {
       return stored !== undefined && peers.hasRecovered(node, stored, this.#isOld(stored, nowMs))
         ? null
         : undefined;
-    const { ejections, futile } = this.#pastOf(node);
+    const { ejections, futile, wasCutShort, failingSinceMs } = this.#pastOf(node);
     const obstacle = futile >= FUTILE_EJECTIONS_MAX ? "futile" : obstacleOf(node, evidence, round);
     if (policy.ejectsOutliers && obstacle === undefined) {
       round.removalsLeft -= 1;
-      return { ...evidence, phase: "ejected", ejections: ejections + 1 };
+      const isFirst = stored?.phase !== "trial";
+      this.#remember(node, {
+        failingSinceMs: isFirst ? nowMs : Math.min(failingSinceMs, nowMs),
+        wasCutShort: false,
+        atMs: nowMs,
+      });
+      return { ...evidence, phase: "ejected", ejections: Math.max(1, ejections + Number(!wasCutShort)) };
     }
     const isKnown = stored?.phase === "reported" && (stored.obstacle !== undefined || !policy.ejectsOutliers);
     return isKnown ? undefined : { ...evidence, phase: "reported", ejections, ...(obstacle && { obstacle }) };
+  }
+
+  /**
+   * Only a trial shows a recovery, and counters do not show that the other nodes are slow. So beyond the removal budget, a
+   * node stays out only as long as it has been failing.
+   */
+  #staysEjected(
+    node: NodeRecord,
+    ejected: RequestFailures,
+    { removalsLeft, isCoping, nowMs }: Round,
+  ): boolean {
+    if (nowMs >= ejectionEndMs(ejected)) return false;
+    if (removalsLeft >= 0) return true;
+    const failingMs = Math.max(NEEDED_EJECTION.minMs, ejected.sinceMs - this.#pastOf(node).failingSinceMs);
+    const durationMs = isCoping ? failingMs : Math.min(failingMs, NEEDED_EJECTION.strainedMaxMs);
+    return nowMs - ejected.sinceMs < durationMs && errorRate(ejected) >= USELESS_ERROR_RATE;
   }
 
   /** Leaves out the requests from before the node's recovery, ejection or trial. */
@@ -270,6 +300,8 @@ export class RequestPlanner {
     return (
       this.#pasts.get(nodeKey(node)) ?? {
         ejections: 0,
+        wasCutShort: false,
+        failingSinceMs: Infinity,
         futile: 0,
         refutations: 0,
         retries: 0,
@@ -283,13 +315,6 @@ export class RequestPlanner {
   #remember(node: NodeRecord, change: Partial<Past>): void {
     this.#pasts.set(nodeKey(node), { ...this.#pastOf(node), ...change });
   }
-}
-
-function staysEjected(ejected: RequestFailures, { removalsLeft, isCoping, nowMs }: Round): boolean {
-  const elapsed = (nowMs - ejected.sinceMs) / (ejectionEndMs(ejected) - ejected.sinceMs);
-  if (removalsLeft >= 0) return elapsed < 1;
-  const share = ejected.ejections > 1 && isCoping ? 1 : NEEDED_EJECTION_SHARE;
-  return elapsed < share && errorRate(ejected) >= USELESS_ERROR_RATE;
 }
 
 function obstacleOf(node: NodeRecord, evidence: RequestEvidence, round: Round): EjectionObstacle | undefined {

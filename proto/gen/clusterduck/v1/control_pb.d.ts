@@ -706,14 +706,14 @@ export declare type RequestFailures = Message<"clusterduck.v1.RequestFailures"> 
   windowMs: number;
 
   /**
-   * The number of ejections in a row.
+   * The number of ejections in a row. One that resumes after an early trial counts once.
    *
    * @generated from field: uint32 ejections = 8;
    */
   ejections: number;
 
   /**
-   * When the node is tried again; unset unless it is ejected.
+   * When the node is tried again at the latest; unset unless it is ejected.
    *
    * @generated from field: google.protobuf.Timestamp retry_at = 9;
    */
