@@ -32,6 +32,8 @@ export class TrafficHosts {
   readonly log: LogLine[] = [];
   /** The lines of the timeline. */
   readonly events: LogLine[] = [];
+  /** The services that exited on a full disk. The systemd units start them again. */
+  readonly outOfSpace = new Set<`${Host} ${TrafficService}`>();
   readonly #hosts = new Map<Host, ServiceHost<TrafficService>>();
   readonly #starting = new Set<`${Host} ${TrafficService}`>();
 
@@ -85,6 +87,7 @@ export class TrafficHosts {
         detached: true,
         env: this.env,
       });
+      this.outOfSpace.delete(key);
       if (started !== undefined) this.#starting.add(key);
       createInterface({ input: child.stderr }).on("line", (line) => {
         if (started !== undefined && line.includes(started)) this.#starting.delete(key);
@@ -95,6 +98,7 @@ export class TrafficHosts {
       });
       child.on("exit", (code) => {
         this.#starting.delete(key);
+        if (code === 1 && this.disks.get(name)?.isFull) this.outOfSpace.add(key);
         if (code !== null && code !== 0) this.note(`EXIT of ${key} with code ${code}`);
       });
       return {

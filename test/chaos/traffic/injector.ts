@@ -171,7 +171,9 @@ export class TrafficInjector {
   }
 
   #state(host: Host, service: TrafficService): State {
-    return this.#states.get(`${host} ${service}`) ?? "running";
+    const key = `${host} ${service}` as const;
+    if (this.#hosts.outOfSpace.has(key) && !this.#has(host, "fullDisk")) return "crash";
+    return this.#states.get(key) ?? "running";
   }
 
   #fails(host: Host, what: "checks" | "requests"): boolean {
