@@ -35,7 +35,7 @@ const RECALL_BACKOFF = { firstMs: 15_000, factor: 4, maxMs: RELAPSE_MS / 2 };
 type Change = RequestFinding["failures"] | undefined;
 type Past = {
   readonly ejections: number;
-  /** The last ejection ended early, so the next one takes its number and length. */
+  /** This planner ended the last ejection early, so the next one takes its number and length. */
   readonly wasCutShort: boolean;
   /** When the latest series of ejections and failed trials began. Infinity if unknown. */
   readonly failingSinceMs: number;
@@ -262,8 +262,8 @@ export class RequestPlanner {
   }
 
   /**
-   * Only a trial shows a recovery, and counters do not show that the other nodes are slow. So beyond the removal budget, a
-   * node stays out only as long as it has been failing.
+   * Beyond the removal budget, the other nodes may be overloaded without failing requests, and only a trial shows a
+   * recovery. So the node stays out only as long as it has been failing.
    */
   #staysEjected(
     node: NodeRecord,

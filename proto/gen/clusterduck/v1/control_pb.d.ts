@@ -706,7 +706,7 @@ export declare type RequestFailures = Message<"clusterduck.v1.RequestFailures"> 
   windowMs: number;
 
   /**
-   * The number of ejections in a row. One that resumes after an early trial counts once.
+   * The number of ejections in a row. Those that ended early may not count.
    *
    * @generated from field: uint32 ejections = 8;
    */
