@@ -23,7 +23,7 @@ import { createGrpcCheck } from "../agent/checks/grpc.js";
 import type { JsonObject } from "../common/config/json.js";
 import { assertCanListen } from "../common/grpc/server.js";
 import { parseAddress } from "../common/model/address.js";
-import { keepHttp2Handles } from "../common/net/http2-handles.js";
+import { applyHttp2Workarounds } from "../common/net/http2-workarounds.js";
 import { atEnd } from "./support/at-end.js";
 import { createAuthority } from "./support/certificates.js";
 import { makeCheck, runOnce, summary } from "./support/check-context.js";
@@ -84,10 +84,10 @@ describe("HeldMessages and the gRPC gate", () => {
   });
 });
 
-describe("keepHttp2Handles", () => {
+describe("applyHttp2Workarounds", () => {
   test("finds the stream and session handles of a grpc-js client and server", async (t) => {
     const register = t.mock.method(FinalizationRegistry.prototype, "register");
-    keepHttp2Handles();
+    applyHttp2Workarounds();
     const server = new Server();
     server.register(METHOD, (_call, respond) => respond(null, Buffer.alloc(0)), same, same, "unary");
     const client = new Client(`ipv4:127.0.0.1:${await bind(t, server)}`, credentials.createInsecure(), {
@@ -97,7 +97,7 @@ describe("keepHttp2Handles", () => {
 
     await new Promise((resolve) => client.makeUnaryRequest(METHOD, same, same, Buffer.alloc(0), resolve));
 
-    // A map, because the test runner also calls keepHttp2Handles, so each pair may be registered twice.
+    // A map, because the test runner also calls applyHttp2Workarounds, so each pair may be registered twice.
     const held = new Map(register.mock.calls.map(({ arguments: [stream, session] }) => [stream, session]));
     const names = [...held].map((pair) => pair.map((handle) => handle?.constructor.name).join());
     assert.deepEqual(names, ["Http2Stream,Http2Session", "Http2Stream,Http2Session"]);

@@ -18,10 +18,10 @@ export async function startProgram(
   }
   const { tuneV8 } = await import("./tune-v8.js");
   tuneV8(goal);
-  const [{ runDaemon }, { keepHttp2Handles }] = await Promise.all([
+  const [{ runDaemon }, { applyHttp2Workarounds }] = await Promise.all([
     import("./command-line.js"),
-    import("../net/http2-handles.js"),
+    import("../net/http2-workarounds.js"),
   ]);
-  keepHttp2Handles();
+  applyHttp2Workarounds();
   await runDaemon(await load());
 }

@@ -200,7 +200,12 @@ async function* makeCall(
     const onHeaders = (headers: IncomingHttpHeaders) => void (status ??= statusFromHeaders(headers));
     call.on("response", onHeaders).on("trailers", onHeaders);
     void writeAll(call, method, requests);
-    for await (const bytes of readMessages(call, server)) yield decode(method.output, bytes, address);
+    for await (const bytes of readMessages(call, server)) {
+      // An abandoned call stays open until the next turn of the event loop.
+      if (abandoned !== null) throw abandoned;
+      yield decode(method.output, bytes, address);
+    }
+    if (abandoned !== null) throw abandoned;
     const ended = status as GrpcStatus | null;
     if (ended?.code !== "OK") throw errorOf(ended ?? new Error("Connection dropped"), true);
   } catch (thrown) {
@@ -220,8 +225,12 @@ function endCall(call: ClientHttp2Stream, reason?: unknown): void {
   // A stream that both sides have ended closes by itself. Resetting it anyway would trip the server's rapid reset
   // protection (CVE-2023-44487) after about a thousand calls.
   if (reason === undefined && call.readableEnded && call.writableFinished) return;
-  if (!call.closed) call.close(constants.NGHTTP2_CANCEL);
-  call.destroy(reason as Error | undefined);
+  // The caller may have resumed inside the callback of a frame. Before it queues a reset, Node.js 20 to 24 sends the
+  // earlier ones, which frees the stream whose frame it is still processing.
+  setImmediate(() => {
+    if (!call.closed) call.close(constants.NGHTTP2_CANCEL);
+    call.destroy(reason as Error | undefined);
+  });
 }
 
 /** Writes requests with back pressure. An error from `requests` ends the call. */

@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { createServer } from "node:http2";
@@ -11,7 +10,7 @@ import { Worker } from "node:worker_threads";
 
 import { longTest } from "../../test/support/effort.js";
 import { useVirtualTime } from "../../test/support/stall.js";
-import { testProgram } from "../../test/support/test-program.js";
+import { runWithHeapChecks } from "../../test/support/test-program.js";
 import { socketPathsFor } from "../net/local-socket.js";
 import { GrpcConnection } from "./connection.js";
 
@@ -183,13 +182,9 @@ test("close() releases a socket that is still connecting", async () => {
 });
 
 longTest("closing a connection as soon as one of its calls has ended does not corrupt memory", () => {
-  // glibc then overwrites freed memory, so that using it aborts the process.
-  const env = { ...process.env, MALLOC_PERTURB_: "165", GLIBC_TUNABLES: "glibc.malloc.tcache_count=0" };
+  assert.doesNotThrow(() => runWithHeapChecks("close-in-callback-program"));
+});
 
-  const { signal, status, stderr } = spawnSync(process.execPath, testProgram("close-in-callback-program"), {
-    env,
-    timeout: 60_000,
-  });
-
-  assert.deepEqual([status, signal, stderr.toString()], [0, null, ""]);
+longTest("cancelling a call as soon as another has ended does not corrupt memory", () => {
+  assert.doesNotThrow(() => runWithHeapChecks("cancel-in-callback-program"));
 });

@@ -22,7 +22,7 @@ export async function bundleTests({ files, outdir }) {
     entryPoints: [
       ...files,
       "test/support/processes.ts",
-      "common/net/http2-handles.ts",
+      "common/net/http2-workarounds.ts",
       ...programs.map((name) => `test/support/${name}`),
     ],
     outdir,

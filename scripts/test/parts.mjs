@@ -150,9 +150,9 @@ function entryProgram(files, isSkipped) {
     return `{ name: ${quote(file)}, load: () => import(${quote(path)}), skip: ${quote(skip)} }`;
   });
   // Tests run parts of the daemons, and need the same workaround for Node's HTTP/2 crash.
-  return `import { keepHttp2Handles } from "./common/net/http2-handles.js";
+  return `import { applyHttp2Workarounds } from "./common/net/http2-workarounds.js";
 import { runFiles } from ${quote(COLLECT_URL)};
-keepHttp2Handles();
+applyHttp2Workarounds();
 await runFiles([${rows.join(",\n")}]);
 `;
 }

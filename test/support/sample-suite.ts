@@ -12,7 +12,7 @@ const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const COPIED = [
   "scripts",
   "package.json",
-  "common/net/http2-handles.ts",
+  "common/net/http2-workarounds.ts",
   "test/support/processes.ts",
   "test/support/effort.ts",
 ];

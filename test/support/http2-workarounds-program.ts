@@ -1,22 +1,23 @@
 /**
- * Exchanges HTTP/2 frames with a peer that sends an unterminated header block and disconnects, and forces a garbage
- * collection after each connection (`--expose-gc`). The frames follow RFC 9113, sections 3.4, 4.1 and 6.
- * The argument, `client` or `server`, is the side that uses Node's HTTP/2 implementation.
+ * Repeats an exchange of HTTP/2 frames that crashes an unpatched Node.js, and forces a garbage collection after each
+ * connection (`--expose-gc`). The argument names the exchange. The frames follow RFC 9113, sections 3.4, 4.1 and 6.
  */
+import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, createServer } from "node:http2";
 import type { ServerHttp2Session, ServerHttp2Stream } from "node:http2";
 import { connect as connectSocket, createServer as createSocketServer } from "node:net";
 import type { AddressInfo } from "node:net";
+import { buffer } from "node:stream/consumers";
 import { setImmediate as turn } from "node:timers/promises";
-import { keepHttp2Handles } from "../../common/net/http2-handles.js";
+import { applyHttp2Workarounds } from "../../common/net/http2-workarounds.js";
 
 const CONNECTIONS = 50;
 /** More than the socket buffers hold when the peer does not read. */
 const LARGE_BODY = Buffer.alloc(16 * 1024 * 1024);
 
-const [DATA, HEADERS, SETTINGS, WINDOW_UPDATE] = [0, 1, 4, 8];
-const END_HEADERS = 4;
+const [DATA, HEADERS, SETTINGS, GOAWAY, WINDOW_UPDATE] = [0, 1, 4, 7, 8];
+const [END_STREAM, END_HEADERS] = [1, 4];
 const frame = (type: number, flags: number, stream: number, payload: Buffer): Buffer => {
   const head = Buffer.alloc(9);
   head.writeUIntBE(payload.length, 0, 3);
@@ -28,9 +29,17 @@ const frame = (type: number, flags: number, stream: number, payload: Buffer): Bu
 const [name, value] = [Buffer.from("x-name"), Buffer.alloc(90, "v")];
 const header = Buffer.concat([Buffer.from([0x40, name.length]), name, Buffer.from([value.length]), value]);
 const settings = frame(SETTINGS, 0, 0, Buffer.alloc(0));
+const preface = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
+const [post, http, root, authority] = [0x83, 0x86, 0x84, 0x41];
+const requestHeaders = Buffer.from([post, http, root, authority, 1, 0x78]);
 
-keepHttp2Handles();
-const exchanges = { client: prepareClient, server: prepareServer };
+applyHttp2Workarounds();
+const exchanges = {
+  client: prepareClient,
+  server: prepareServer,
+  clientCloses: () => prepareLateRequest("client"),
+  serverCloses: () => prepareLateRequest("server"),
+};
 const exchange = await exchanges[process.argv[2] as keyof typeof exchanges]();
 for (let at = 0; at < CONNECTIONS; at++) {
   await exchange();
@@ -38,7 +47,7 @@ for (let at = 0; at < CONNECTIONS; at++) {
 }
 process.exit(0);
 
-/** The client destroys its session, as a health check does after a timeout. */
+/** The peer's header block has no end. The client destroys its session, as a health check does after a timeout. */
 async function prepareClient(): Promise<() => Promise<void>> {
   const status200 = Buffer.from([0x88]);
   const responseFrames = [
@@ -68,19 +77,18 @@ async function prepareClient(): Promise<() => Promise<void>> {
     });
 }
 
-/** The server abandons a response that the peer does not read. */
+/** The peer's header block has no end. The server abandons a response that the peer does not read. */
 async function prepareServer(): Promise<() => Promise<void>> {
   const window = Buffer.from([0x7f, 0, 0, 0]);
   const largestWindows = [
     frame(SETTINGS, 0, 0, Buffer.concat([Buffer.from([0, 4]), window])),
     frame(WINDOW_UPDATE, 0, 0, window),
   ];
-  const [post, http, root, authority] = [0x83, 0x86, 0x84, 0x41];
   const requestFrames = Buffer.concat([
-    Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"),
+    preface,
     ...largestWindows,
-    frame(HEADERS, END_HEADERS, 1, Buffer.from([post, http, root, authority, 1, 0x78])),
-    frame(HEADERS, 1, 1, header),
+    frame(HEADERS, END_HEADERS, 1, requestHeaders),
+    frame(HEADERS, END_STREAM, 1, header),
   ]);
   const server = createServer().listen(0, "127.0.0.1");
   await once(server, "listening");
@@ -103,5 +111,26 @@ async function prepareServer(): Promise<() => Promise<void>> {
     socket.destroy();
     await ended;
     await turn();
+  };
+}
+
+/** A second request arrives after the server has queued its GOAWAY frame, and before that frame is sent. */
+async function prepareLateRequest(closer: "client" | "server"): Promise<() => Promise<void>> {
+  const request = (stream: number) => frame(HEADERS, END_HEADERS | END_STREAM, stream, requestHeaders);
+  const goaway = closer === "client" ? [frame(GOAWAY, 0, 0, Buffer.alloc(8))] : [];
+  const server = createServer().listen(0, "127.0.0.1");
+  await once(server, "listening");
+  return async () => {
+    const socket = connectSocket((server.address() as AddressInfo).port, "127.0.0.1").setNoDelay();
+    const received = buffer(socket);
+    socket.write(Buffer.concat([preface, settings, request(1)]));
+    const [stream] = (await once(server, "stream")) as [ServerHttp2Stream];
+    await turn();
+    socket.write(Buffer.concat([...goaway, request(3)]));
+    if (closer === "server") stream.session?.close();
+    await turn();
+    stream.respond({ ":status": 200 }, { endStream: true });
+    // The server names the first request as the last that it processed, so the client may repeat the second.
+    assert.ok((await received).includes(frame(GOAWAY, 0, 0, Buffer.from([0, 0, 0, 1, 0, 0, 0, 0]))));
   };
 }
