@@ -226,6 +226,8 @@ async function runTrial(lane: Lane, service: FaultyService, fault: ServiceFault)
       return { side, selfDoubt: selfDoubt.level, away };
     }),
   );
+  // The failure was noticed at a check, so an immediate recovery would always favor the same build's next check.
+  await sleep(Math.random() * 1_000);
   const recoveredMs = await service.recover(fault);
   return Promise.all(
     failures.map(async ({ side, selfDoubt, away }) => {
