@@ -101,6 +101,8 @@ describe("applyHttp2Workarounds", () => {
     const held = new Map(register.mock.calls.map(({ arguments: [stream, session] }) => [stream, session]));
     const names = [...held].map((pair) => pair.map((handle) => handle?.constructor.name).join());
     assert.deepEqual(names, ["Http2Stream,Http2Session", "Http2Stream,Http2Session"]);
+    for (const stream of held.keys())
+      assert.deepEqual([typeof stream.rstStream, typeof stream.onread], ["function", "function"]);
   });
 });
 

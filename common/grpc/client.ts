@@ -172,6 +172,13 @@ async function* makeCall(
     if (stream === null) stopConnecting(error);
     else endCall(stream, error);
   };
+  // The stream of an abandoned call stays open until the next turn of the event loop, but must carry no more messages.
+  const throwIfAbandoned = (): void => {
+    if (abandoned !== null) throw abandoned;
+  };
+  // A server may reset a call that it has refused, so prefer its status.
+  const failureOf = (thrown: unknown) =>
+    thrown instanceof ClusterduckError ? thrown : errorOf(status ?? thrown, stream !== null);
   const cancel = () => abandon(cancelled(address, signal));
   signal?.addEventListener("abort", cancel, { once: true });
   const expire = () => {
@@ -185,7 +192,7 @@ async function* makeCall(
       stopConnecting = reject;
       connection.session().then(resolve, reject);
     });
-    if (abandoned !== null) throw abandoned;
+    throwIfAbandoned();
     const call = (stream = session.request({
       ":method": "POST",
       ":path": methodPath(method),
@@ -199,19 +206,16 @@ async function* makeCall(
     // The status is in the trailers, or in the headers of a trailers-only response.
     const onHeaders = (headers: IncomingHttpHeaders) => void (status ??= statusFromHeaders(headers));
     call.on("response", onHeaders).on("trailers", onHeaders);
-    void writeAll(call, method, requests);
+    writeAll(call, method, requests, throwIfAbandoned).catch((thrown: unknown) => abandon(failureOf(thrown)));
     for await (const bytes of readMessages(call, server)) {
-      // An abandoned call stays open until the next turn of the event loop.
-      if (abandoned !== null) throw abandoned;
+      throwIfAbandoned();
       yield decode(method.output, bytes, address);
     }
-    if (abandoned !== null) throw abandoned;
+    throwIfAbandoned();
     const ended = status as GrpcStatus | null;
     if (ended?.code !== "OK") throw errorOf(ended ?? new Error("Connection dropped"), true);
   } catch (thrown) {
-    if (abandoned !== null) throw abandoned;
-    // A server may reset a call that it has refused, so prefer its status.
-    throw thrown instanceof ClusterduckError ? thrown : errorOf(status ?? thrown, stream !== null);
+    throw abandoned ?? failureOf(thrown);
   } finally {
     cancelDeadline?.();
     signal?.removeEventListener("abort", cancel);
@@ -219,41 +223,39 @@ async function* makeCall(
   }
 }
 
-function endCall(call: ClientHttp2Stream, reason?: unknown): void {
+function endCall(call: ClientHttp2Stream, reason?: Error): void {
   // Ignore errors after the call has ended.
   call.on("error", () => undefined);
   // A stream that both sides have ended closes by itself. Resetting it anyway would trip the server's rapid reset
   // protection (CVE-2023-44487) after about a thousand calls.
   if (reason === undefined && call.readableEnded && call.writableFinished) return;
-  // The caller may have resumed inside the callback of a frame. Before it queues a reset, Node.js 20 to 24 sends the
-  // earlier ones, which frees the stream whose frame it is still processing.
+  // The caller may have resumed inside the callback of a frame. In Node.js 20 to 24, a reset first sends all queued
+  // frames, which can free the stream that is being processed.
   setImmediate(() => {
     if (!call.closed) call.close(constants.NGHTTP2_CANCEL);
-    call.destroy(reason as Error | undefined);
+    call.destroy(reason);
   });
 }
 
-/** Writes requests with back pressure. An error from `requests` ends the call. */
+/** Writes requests with back pressure. Rejects with an error from `requests`. */
 async function writeAll(
   call: ClientHttp2Stream,
   method: DescMethod,
   requests: AsyncIterable<MessageFields>,
+  throwIfAbandoned: () => void,
 ): Promise<void> {
   const iterator = requests[Symbol.asyncIterator]();
   // Release the producer, which may be waiting for its next message.
   call.once("close", () => void iterator.return?.().catch(() => undefined));
-  try {
-    for (;;) {
-      const next = await iterator.next();
-      if (call.destroyed) return;
-      if (next.done === true) break;
-      await new Promise((resolve) => void call.write(encode(method.input, next.value), resolve));
-      if (call.destroyed) return;
-    }
-    call.end();
-  } catch (thrown) {
-    endCall(call, thrown);
+  for (;;) {
+    const next = await iterator.next();
+    throwIfAbandoned();
+    if (call.destroyed) return;
+    if (next.done === true) break;
+    await new Promise((resolve) => void call.write(encode(method.input, next.value), resolve));
+    if (call.destroyed) return;
   }
+  call.end();
 }
 
 /** Each message is prefixed with a one-byte compression flag and a four-byte length. */

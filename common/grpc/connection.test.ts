@@ -10,7 +10,7 @@ import { Worker } from "node:worker_threads";
 
 import { longTest } from "../../test/support/effort.js";
 import { useVirtualTime } from "../../test/support/stall.js";
-import { runWithHeapChecks } from "../../test/support/test-program.js";
+import { assertHeapIntact } from "../../test/support/test-program.js";
 import { socketPathsFor } from "../net/local-socket.js";
 import { GrpcConnection } from "./connection.js";
 
@@ -182,9 +182,9 @@ test("close() releases a socket that is still connecting", async () => {
 });
 
 longTest("closing a connection as soon as one of its calls has ended does not corrupt memory", () => {
-  assert.doesNotThrow(() => runWithHeapChecks("close-in-callback-program"));
+  assertHeapIntact("close-in-callback-program");
 });
 
 longTest("cancelling a call as soon as another has ended does not corrupt memory", () => {
-  assert.doesNotThrow(() => runWithHeapChecks("cancel-in-callback-program"));
+  assertHeapIntact("cancel-in-callback-program");
 });

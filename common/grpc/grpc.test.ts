@@ -217,6 +217,54 @@ test("an aborted signal and a passed deadline end a call with a clear code", asy
   await assert.rejects(client.call.getConfig({}, { timeoutMs: 50 }), { code: "TIMED_OUT" });
 });
 
+test("a cancelled call delivers none of the responses that have already arrived", async (t) => {
+  const { client } = await startControl(t, {
+    watchEvents: async function* (_request, { signal }) {
+      while (!signal.aborted) yield { event: { index: 1n } };
+    },
+  });
+  const cancel = new AbortController();
+  const events = client.call.watchEvents({}, { signal: cancel.signal })[Symbol.asyncIterator]();
+  await events.next();
+  // Responses arrive meanwhile, because the calls share a connection.
+  await assert.rejects(client.call.getConfig({}), { code: "NOT_FOUND" });
+
+  cancel.abort();
+
+  await assert.rejects(events.next(), { code: "STOPPING" });
+});
+
+test("a cancelled call sends no further request", async (t) => {
+  const ended = withResolvers();
+  let received = 0;
+  const server = await startAgents(t, async function* (requests) {
+    try {
+      for await (const _request of requests) yield (received++, {});
+    } finally {
+      ended.resolve();
+    }
+  });
+  const client = createGrpcClient(AgentService, server.address);
+  t.after(() => client.close());
+  const cancel = new AbortController();
+  async function* requests() {
+    yield {};
+    await once(cancel.signal, "abort");
+    yield {};
+  }
+
+  await assert.rejects(
+    async () => {
+      for await (const _response of client.call.connect(requests(), { signal: cancel.signal }))
+        cancel.abort();
+    },
+    { code: "STOPPING" },
+  );
+  await ended.promise;
+
+  assert.equal(received, 1);
+});
+
 test("a refused connection fails immediately with UNREACHABLE and the address", async () => {
   const client = createGrpcClient(ControlService, "127.0.0.1:1");
 

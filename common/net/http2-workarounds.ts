@@ -50,8 +50,8 @@ function onStream(stream: Http2Stream): void {
 type StreamHandle = { readonly onread?: unknown; rstStream: (this: StreamHandle, code: number) => void };
 
 /**
- * Node.js resets a request that arrives while its session is closing. In version 20 that first sends the queued GOAWAY
- * frame, which frees the stream that is being processed. GOAWAY alone refuses the request (RFC 9113, section 6.8).
+ * Node.js resets a request that arrives while its session is closing. In Node.js 20, the reset first sends the queued
+ * GOAWAY frame, which frees the stream that is being processed. GOAWAY alone refuses the request (RFC 9113, section 6.8).
  */
 function leaveRefusalsToGoaway(prototype: Partial<StreamHandle>): void {
   const { rstStream } = prototype;

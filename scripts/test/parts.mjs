@@ -149,7 +149,7 @@ function entryProgram(files, isSkipped) {
     const [path, skip] = [`./${file.replace(/ts$/, "js")}`, isSkipped(file) ? NEEDS_ALL : null];
     return `{ name: ${quote(file)}, load: () => import(${quote(path)}), skip: ${quote(skip)} }`;
   });
-  // Tests run parts of the daemons, and need the same workaround for Node's HTTP/2 crash.
+  // Tests run parts of the daemons, and need the same workarounds for Node's HTTP/2 crashes.
   return `import { applyHttp2Workarounds } from "./common/net/http2-workarounds.js";
 import { runFiles } from ${quote(COLLECT_URL)};
 applyHttp2Workarounds();

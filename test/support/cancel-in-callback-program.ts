@@ -18,7 +18,7 @@ server.on("stream", (stream) => {
 await once(server, "listening");
 const client = createGrpcClient(AgentService, `127.0.0.1:${(server.address() as AddressInfo).port}`);
 
-/** Keeps a write scheduled while responses are read, which turns off Node's own protection. */
+/** Keeps a write scheduled. Without one, Node.js itself postpones a cancellation in the callback of a frame. */
 async function* requests() {
   for (;;) yield turn({});
 }

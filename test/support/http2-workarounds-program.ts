@@ -107,16 +107,18 @@ async function prepareServer(): Promise<() => Promise<void>> {
     await turn();
     stream.destroy();
     await turn();
-    const ended = once(session, "close");
+    // Not once(), which rejects when Node.js 26 reports the reset.
+    const ended = new Promise((resolve) => session.once("close", resolve));
     socket.destroy();
     await ended;
     await turn();
   };
 }
 
-/** A second request arrives after the server has queued its GOAWAY frame, and before that frame is sent. */
+/** Two more requests arrive after the server has queued its GOAWAY frame, and before that frame is sent. */
 async function prepareLateRequest(closer: "client" | "server"): Promise<() => Promise<void>> {
   const request = (stream: number) => frame(HEADERS, END_HEADERS | END_STREAM, stream, requestHeaders);
+  const upload = [frame(HEADERS, END_HEADERS, 5, requestHeaders), frame(DATA, END_STREAM, 5, value)];
   const goaway = closer === "client" ? [frame(GOAWAY, 0, 0, Buffer.alloc(8))] : [];
   const server = createServer().listen(0, "127.0.0.1");
   await once(server, "listening");
@@ -126,11 +128,11 @@ async function prepareLateRequest(closer: "client" | "server"): Promise<() => Pr
     socket.write(Buffer.concat([preface, settings, request(1)]));
     const [stream] = (await once(server, "stream")) as [ServerHttp2Stream];
     await turn();
-    socket.write(Buffer.concat([...goaway, request(3)]));
+    socket.write(Buffer.concat([...goaway, request(3), ...upload]));
     if (closer === "server") stream.session?.close();
     await turn();
     stream.respond({ ":status": 200 }, { endStream: true });
-    // The server names the first request as the last that it processed, so the client may repeat the second.
+    // The server names the first request as the last that it processed, so the client may repeat the others.
     assert.ok((await received).includes(frame(GOAWAY, 0, 0, Buffer.from([0, 0, 0, 1, 0, 0, 0, 0]))));
   };
 }

@@ -1,4 +1,5 @@
-import { execFileSync } from "node:child_process";
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -8,14 +9,12 @@ export function testProgram(name: `${string}-program`): readonly string[] {
   return compiled(`test/support/${name}.ts`);
 }
 
-/** Runs such a program under glibc settings that turn a use of freed memory into an abort. Throws if it fails. */
-export function runWithHeapChecks(name: `${string}-program`, ...args: readonly string[]): void {
+/** Asserts that such a program ends cleanly under glibc settings that turn a use of freed memory into an abort. */
+export function assertHeapIntact(name: `${string}-program`, ...args: readonly string[]): void {
   const env = { ...process.env, MALLOC_PERTURB_: "165", GLIBC_TUNABLES: "glibc.malloc.tcache_count=0" };
-  execFileSync(process.execPath, ["--expose-gc", ...testProgram(name), ...args], {
-    env,
-    stdio: "pipe",
-    timeout: 60_000,
-  });
+  const command = ["--expose-gc", ...testProgram(name), ...args];
+  const { status, signal, stderr } = spawnSync(process.execPath, command, { env, timeout: 60_000 });
+  assert.deepEqual({ status, signal, stderr: stderr.toString() }, { status: 0, signal: null, stderr: "" });
 }
 
 /** The arguments to `node` that run a source file. Prefers the test runner's bundle, because tsx is slow to start. */
