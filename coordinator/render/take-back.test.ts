@@ -28,6 +28,13 @@ test("a proxy may take back a failed node, and one that flaps only if most are d
   ]);
 });
 
+for (const balancer of ["type: haproxy, mode: file", "type: nginx, mode: file", "type: envoy"])
+  test(`a failed node may return although all nodes in rotation are down too (${balancer})`, () => {
+    assert.deepEqual(returning({ balancer, past: (script) => fail(script).decide([B, C], "down") }), [
+      "a:80",
+    ]);
+  });
+
 for (const [reason, setup] of Object.entries({
   "the body is tested": { check: "expect_body: ok" },
   "the latency is tested": { check: "slow: 100ms" },
@@ -44,10 +51,6 @@ for (const [reason, setup] of Object.entries({
   "the proxy's checks are off": { balancer: "type: haproxy, mode: file, check: false" },
   "it is in maintenance": { past: (script) => fail(script).override(A, "maintenance") },
   "it has never passed": { past: (script) => script.decide([B, C], "healthy").decide(A, "down") },
-  "Envoy would use it under a wrong check": {
-    balancer: "type: envoy",
-    past: (script) => fail(script).decide([B, C], "down"),
-  },
   "older coordinators render too": { level: 22 },
 }))
   test(`a proxy takes no node back if ${reason}`, () => assert.deepEqual(returning(setup), []));

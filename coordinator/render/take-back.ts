@@ -8,7 +8,7 @@ import type { BalancerConfig } from "../../common/config/schema/balancers/balanc
 import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { wasFlapping } from "../state/nodes/damping.js";
-import { clusterNodes, heldStateOf, isActive } from "../state/state.js";
+import { clusterNodes } from "../state/state.js";
 import { allowsTraffic, booleanOf } from "./attribute-values.js";
 import type { ProxyCheck } from "./proxy-check.js";
 
@@ -26,9 +26,6 @@ export function returningNodesOf(
   if (protocolOf(balancer, cluster.type) !== "http" || !repeatsAllChecks(proxyCheck, cluster)) return null;
   const nodes = clusterNodes(state, cluster.name);
   if (!nodes.every(isPlain)) return null;
-  // When no node passes its check, Envoy uses all that it knows, and the dead ones must not be among them.
-  const serving = balancer.type === "envoy" ? nodes.filter(isActive) : [];
-  if (serving.length > 0 && serving.every((node) => heldStateOf(node) === "down")) return null;
   return new Set(nodes.filter((node) => onlyFailsChecks(node, cluster, state)).map(({ addr }) => addr));
 }
 

@@ -75,6 +75,8 @@ longTest(
       ["b", "a c"],
       ["a b", "c"],
       ["b c", "a"],
+      ["a b c", "b c"],
+      ["b c", "a"],
     ]) {
       for (const [at, node] of nodes.entries())
         node.onCheck = (response) => response.writeHead(failing.includes("abc"[at]) ? 503 : 200).end();
@@ -82,6 +84,18 @@ longTest(
     }
   },
 );
+
+longTest("Envoy accepts a stand-in beside many nodes of enormous weight", async (t) => {
+  const [a, b] = [await startNode(t, "a"), await startNode(t, "b")];
+  const port = await freePort();
+  const attributes = { weight: 65_535 };
+  const dead = Array.from({ length: 20 }, (_, at) => nodeSlice(`127.0.0.${at + 1}:${port}`, { attributes }));
+  const edge = await startEdge(t, [nodeSlice(a.addr)], checked());
+
+  await edge.update([...dead, nodeSlice(b.addr, { place: "out", mayReturn: true })]);
+
+  await edge.uses("b");
+});
 
 longTest("one working node among 150 gets all traffic", async (t) => {
   const good = await startNode(t, "good");

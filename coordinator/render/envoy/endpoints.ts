@@ -34,6 +34,9 @@ export type ClusterEndpoints = {
 const HEALTH = { in: "HEALTHY", draining: "DRAINING", out: "UNHEALTHY" } as const;
 const UNSUPPORTED_ATTRIBUTES = Object.keys(PROXY_RULES.envoy.attributes);
 const WEIGHT_MAX = 65_535;
+/** Envoy rejects a group of endpoints whose weights add up to more. */
+const TOTAL_WEIGHT_MAX = 2 ** 32 - 1;
+const ROTATION_WEIGHT_FACTOR = 10_000;
 
 type NodePart = {
   readonly addr: string;
@@ -84,7 +87,7 @@ export function renderEndpoints(
       ? { ...endpoint, metadata: { filter_metadata: { "envoy.transport_socket_match": { tag } } } }
       : endpoint;
   const listed =
-    context.skipping === null ? parts : [...usableOf(parts, balancer), ...standInsOf(parts, balancer)];
+    context.skipping === null ? parts : withStandIns(usableOf(parts, balancer), standInsOf(parts, balancer));
   const [regular, backups] = [false, true].map((isBackup) =>
     listed.filter((part) => part.isBackup === isBackup).map(withSocketTag),
   ) as [JsonObject[], JsonObject[]];
@@ -134,6 +137,22 @@ function standInsOf(parts: readonly NodePart[], { algorithm }: BalancerConfig): 
   return parts
     .filter(({ mayReturn }) => mayReturn)
     .map((part) => ({ ...part, endpoint: { ...part.endpoint, health_status: "DEGRADED" } }));
+}
+
+/**
+ * If no endpoint passes its check, Envoy spreads requests over all of them by weight. The check may be wrong while the
+ * stand-ins are really dead, so the nodes in rotation outweigh them. Otherwise Envoy balances each group separately.
+ */
+function withStandIns(usable: readonly NodePart[], standIns: readonly NodePart[]): readonly NodePart[] {
+  if (standIns.length === 0) return usable;
+  const weightOf = ({ endpoint }: NodePart) => Number(endpoint["load_balancing_weight"] ?? 1);
+  const total = [...usable, ...standIns].reduce((sum, part) => sum + weightOf(part), 0);
+  const factor = Math.min(ROTATION_WEIGHT_FACTOR, Math.floor(TOTAL_WEIGHT_MAX / total));
+  const heavier = usable.map((part) => ({
+    ...part,
+    endpoint: { ...part.endpoint, load_balancing_weight: weightOf(part) * factor },
+  }));
+  return [...heavier, ...standIns];
 }
 
 /** With stand-ins, the nodes in rotation together make up exactly 100%. */
