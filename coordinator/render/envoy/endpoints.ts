@@ -141,7 +141,8 @@ function standInsOf(parts: readonly NodePart[], { algorithm }: BalancerConfig): 
 
 /**
  * If no endpoint passes its check, Envoy spreads requests over all of them by weight. The check may be wrong while the
- * stand-ins are really dead, so the nodes in rotation outweigh them. Otherwise Envoy balances each group separately.
+ * stand-ins are really dead, so the nodes in rotation outweigh them. While any endpoint passes, Envoy balances healthy
+ * and degraded ones separately, and the factor has no effect.
  */
 function withStandIns(usable: readonly NodePart[], standIns: readonly NodePart[]): readonly NodePart[] {
   if (standIns.length === 0) return usable;
