@@ -149,6 +149,50 @@ test("an agent that reconnects with another generation is sent the wanted one", 
   assert.deepEqual(sent, ["A", "A"]);
 });
 
+test("an addition is batched only if the proxy has not missed the removal before it", () => {
+  const [removal, addition] = [bundle("removal", { isUrgent: true }), bundle("addition")];
+  const isUrgentAfter = (play: (target: ProxyDelivery) => void) => {
+    const { target, urgent } = harness();
+    target.setBundle(removal);
+    play(target);
+    return urgent.at(-1);
+  };
+
+  const cases = {
+    applied: isUrgentAfter((target) => {
+      target.onOutcome(outcome("removal"));
+      target.setBundle(addition);
+    }),
+    inFlight: isUrgentAfter((target) => target.setBundle(addition)),
+    failed: isUrgentAfter((target) => {
+      target.onOutcome(outcome("removal", { error: "disk full", appliedGeneration: "" }));
+      target.setBundle(addition);
+    }),
+    reconnected: isUrgentAfter((target) => {
+      target.onDisconnected();
+      target.onConnected(addition);
+    }),
+    resentOnReconnect: isUrgentAfter((target) => {
+      target.setBundle(addition);
+      target.onDisconnected();
+      target.onConnected(addition);
+    }),
+    resentByNewLeader: isUrgentAfter((target) => {
+      target.setBundle(addition);
+      target.onElected(addition);
+    }),
+  };
+
+  assert.deepEqual(cases, {
+    applied: false,
+    inFlight: false,
+    failed: true,
+    reconnected: true,
+    resentOnReconnect: true,
+    resentByNewLeader: true,
+  });
+});
+
 test("an unconfirmed update is reported as late, then fails and is sent again", () => {
   const { target, sent, settled, run, pass } = harness();
   target.setBundle(bundle("A"));
@@ -209,6 +253,7 @@ test("an unsolicited report counts as drift only if the proxy was in sync and no
 function harness() {
   let nowMs = 0;
   const sent: string[] = [];
+  const urgent: boolean[] = [];
   const settled: ProxySyncStatus[] = [];
   let timer: { readonly ms: number; readonly callback: () => void } | null = null;
   const clock: Clock = {
@@ -230,6 +275,7 @@ function harness() {
     random: () => 0.5,
     send: (wanted) => {
       sent.push(wanted.generation);
+      urgent.push(wanted.isUrgent);
       return true;
     },
     onSettled: (line) => settled.push(line),
@@ -245,7 +291,7 @@ function harness() {
   const pass = (ms: number): void => {
     nowMs += ms;
   };
-  return { target, sent, settled, run, pass };
+  return { target, sent, urgent, settled, run, pass };
 }
 
 function outcome(generation: string, changes: Partial<ApplyOutcome> = {}): ApplyOutcome {

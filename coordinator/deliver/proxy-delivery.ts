@@ -56,6 +56,7 @@ export class ProxyDelivery {
   /** Sends a bundle, unless its generation is already wanted or the proxy already has it. */
   setBundle(bundle: Bundle): void {
     if (this.#wanted?.generation === bundle.generation) return;
+    const hasMissedNothing = this.#isReachable && this.#error === "";
     this.#wanted = bundle;
     this.#lagSinceMs ??= this.#options.clock.monotonicMs();
     this.#failures = 0;
@@ -65,7 +66,7 @@ export class ProxyDelivery {
     // While another update is in flight, the proxy's last report is stale.
     if (!this.#isInFlight && this.#reload === null && this.#runsGeneration(bundle.generation))
       this.#markConverged();
-    else this.#dispatch();
+    else this.#dispatch(hasMissedNothing);
   }
 
   /** Sends the wanted bundle unconditionally. */
@@ -98,7 +99,7 @@ export class ProxyDelivery {
     this.#isReachable = true;
     // An update in flight was lost with the old stream.
     this.#isInFlight = false;
-    if (this.#wanted?.generation !== wanted.generation) this.setBundle(wanted);
+    if (this.#wanted?.generation !== wanted.generation) this.setBundle({ ...wanted, isUrgent: true });
     else if (this.#reload === null && this.#runsGeneration(wanted.generation)) this.#markConverged();
     else this.resend();
   }
@@ -236,11 +237,12 @@ export class ProxyDelivery {
     return this.#lastOutcome !== null && runsGeneration(this.#lastOutcome, generation);
   }
 
-  #dispatch(): void {
+  /** @param mayWait False if the proxy may have missed a removal, because `isUrgent` covers only the last change. */
+  #dispatch(mayWait = false): void {
     this.#cancelTimer();
     if (this.#isClosed || this.#wanted === null) return;
-    const bundle =
-      this.#reload === null ? this.#wanted : { ...this.#wanted, mustReload: true, isUrgent: true };
+    const urgent = { ...this.#wanted, isUrgent: true };
+    const bundle = this.#reload !== null ? { ...urgent, mustReload: true } : mayWait ? this.#wanted : urgent;
     if (this.#reload !== null) this.#reload = "sent";
     if (!this.#options.send(bundle)) {
       this.#isReachable = false;
