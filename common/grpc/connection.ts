@@ -72,8 +72,7 @@ export class GrpcConnection {
   close(): void {
     this.#isClosed = true;
     const session = this.#session;
-    // The caller may have resumed inside the callback of a frame. Node.js would then free that frame's stream, and go
-    // on using it.
+    // Deferred for the same bug in Node.js as the reset in `endCall` (client.ts).
     if (this.#connecting === null) return void setImmediate(() => session?.destroy());
     session?.destroy();
     // Before the handshake is complete, the session would wait for the other host.
