@@ -72,7 +72,7 @@ export class GrpcConnection {
   close(): void {
     this.#isClosed = true;
     const session = this.#session;
-    // Deferred for the same bug in Node.js as the reset in `endCall` (client.ts).
+    // Deferred, because Node.js could free a stream that it is still processing. See `endCall` in client.ts.
     if (this.#connecting === null) return void setImmediate(() => session?.destroy());
     session?.destroy();
     // Before the handshake is complete, the session would wait for the other host.

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import type { ApplyOutcome, ProxyHealth } from "../../agent/appliers/applier.js";
+import type { ApplyOutcome, Bundle, ProxyHealth } from "../../agent/appliers/applier.js";
 import type { Clock } from "../../common/async/clock.js";
 import { HEALTHY_PROXY, bundleFixture as bundle, outcomeOf } from "../../test/support/delivery-fixtures.js";
 import type { ProxySyncStatus } from "./sync-status.js";
@@ -152,10 +152,10 @@ test("an agent that reconnects with another generation is sent the wanted one", 
 test("an addition is batched only if the proxy has not missed the removal before it", () => {
   const [removal, addition] = [bundle("removal", { isUrgent: true }), bundle("addition")];
   const isUrgentAfter = (play: (target: ProxyDelivery) => void) => {
-    const { target, urgent } = harness();
+    const { target, bundles } = harness();
     target.setBundle(removal);
     play(target);
-    return urgent.at(-1);
+    return bundles.at(-1)?.isUrgent;
   };
 
   const cases = {
@@ -191,6 +191,21 @@ test("an addition is batched only if the proxy has not missed the removal before
     resentOnReconnect: true,
     resentByNewLeader: true,
   });
+});
+
+test("a proxy that missed a failover is told of the new primary, and only once", () => {
+  const { target, bundles } = harness();
+  target.setBundle(bundle("failover", { isUrgent: true, hasNewPrimary: true }));
+  target.onDisconnected();
+
+  target.onConnected(bundle("addition"));
+  target.onOutcome(outcome("addition", { error: "rejected" }));
+  target.setBundle(bundle("later"));
+
+  assert.deepEqual(
+    bundles.map(({ hasNewPrimary = false }) => hasNewPrimary),
+    [true, true, false],
+  );
 });
 
 test("an unconfirmed update is reported as late, then fails and is sent again", () => {
@@ -253,7 +268,7 @@ test("an unsolicited report counts as drift only if the proxy was in sync and no
 function harness() {
   let nowMs = 0;
   const sent: string[] = [];
-  const urgent: boolean[] = [];
+  const bundles: Bundle[] = [];
   const settled: ProxySyncStatus[] = [];
   let timer: { readonly ms: number; readonly callback: () => void } | null = null;
   const clock: Clock = {
@@ -275,7 +290,7 @@ function harness() {
     random: () => 0.5,
     send: (wanted) => {
       sent.push(wanted.generation);
-      urgent.push(wanted.isUrgent);
+      bundles.push(wanted);
       return true;
     },
     onSettled: (line) => settled.push(line),
@@ -291,7 +306,7 @@ function harness() {
   const pass = (ms: number): void => {
     nowMs += ms;
   };
-  return { target, sent, urgent, settled, run, pass };
+  return { target, sent, bundles, settled, run, pass };
 }
 
 function outcome(generation: string, changes: Partial<ApplyOutcome> = {}): ApplyOutcome {

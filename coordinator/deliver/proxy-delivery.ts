@@ -43,6 +43,8 @@ export class ProxyDelivery {
   #lagSinceMs: number | null = null;
   #cancelTimer: () => void = () => undefined;
   #isClosed = false;
+  /** A bundle with a new primary may not have reached the proxy. */
+  #hasUnconfirmedPrimary = false;
   /** The update has failed, and the proxy did not respond to the last health check. */
   #isAwaitingProxy = false;
   /** An operator's reload that has not succeeded yet. */
@@ -54,9 +56,9 @@ export class ProxyDelivery {
   }
 
   /** Sends a bundle, unless its generation is already wanted or the proxy already has it. */
-  setBundle(bundle: Bundle): void {
+  setBundle(bundle: Bundle, mayDebounce = this.#isReachable && this.#error === ""): void {
     if (this.#wanted?.generation === bundle.generation) return;
-    const hasMissedNothing = this.#isReachable && this.#error === "";
+    this.#hasUnconfirmedPrimary ||= bundle.hasNewPrimary === true;
     this.#wanted = bundle;
     this.#lagSinceMs ??= this.#options.clock.monotonicMs();
     this.#failures = 0;
@@ -66,7 +68,7 @@ export class ProxyDelivery {
     // While another update is in flight, the proxy's last report is stale.
     if (!this.#isInFlight && this.#reload === null && this.#runsGeneration(bundle.generation))
       this.#markConverged();
-    else this.#dispatch(hasMissedNothing);
+    else this.#dispatch(mayDebounce);
   }
 
   /** Sends the wanted bundle unconditionally. */
@@ -99,7 +101,7 @@ export class ProxyDelivery {
     this.#isReachable = true;
     // An update in flight was lost with the old stream.
     this.#isInFlight = false;
-    if (this.#wanted?.generation !== wanted.generation) this.setBundle({ ...wanted, isUrgent: true });
+    if (this.#wanted?.generation !== wanted.generation) this.setBundle(wanted, false);
     else if (this.#reload === null && this.#runsGeneration(wanted.generation)) this.#markConverged();
     else this.resend();
   }
@@ -140,6 +142,7 @@ export class ProxyDelivery {
     // Ignore the outcome of an older update, because a newer one is in flight.
     if (this.#wanted === null || outcome.wantedGeneration !== this.#wanted.generation) return;
     this.#isInFlight = false;
+    this.#hasUnconfirmedPrimary = false;
     this.#cancelTimer();
     this.#isReachable = true;
     if (this.#reload === "requested") return this.resend();
@@ -237,12 +240,17 @@ export class ProxyDelivery {
     return this.#lastOutcome !== null && runsGeneration(this.#lastOutcome, generation);
   }
 
-  /** @param mayWait False if the proxy may have missed a removal, because `isUrgent` covers only the last change. */
-  #dispatch(mayWait = false): void {
+  /** @param mayDebounce False if the proxy may have missed a change, because a bundle's flags cover only the last one. */
+  #dispatch(mayDebounce = false): void {
     this.#cancelTimer();
     if (this.#isClosed || this.#wanted === null) return;
-    const urgent = { ...this.#wanted, isUrgent: true };
-    const bundle = this.#reload !== null ? { ...urgent, mustReload: true } : mayWait ? this.#wanted : urgent;
+    const urgent = {
+      ...this.#wanted,
+      isUrgent: true,
+      ...(this.#hasUnconfirmedPrimary && { hasNewPrimary: true }),
+    };
+    const bundle =
+      this.#reload !== null ? { ...urgent, mustReload: true } : mayDebounce ? this.#wanted : urgent;
     if (this.#reload !== null) this.#reload = "sent";
     if (!this.#options.send(bundle)) {
       this.#isReachable = false;
@@ -265,6 +273,7 @@ export class ProxyDelivery {
 
   #markConverged(): void {
     this.#hasConverged = true;
+    this.#hasUnconfirmedPrimary = false;
     this.#lagSinceMs = null;
     this.#reload = null;
     this.#isDrifted = false;
