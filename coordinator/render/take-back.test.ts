@@ -18,7 +18,7 @@ function returning({ check = "", node = "", balancer = "type: haproxy, mode: fil
   return nodes.flatMap(({ addr, mayReturn }) => (mayReturn ? addr : []));
 }
 
-test("a proxy may take back a failed node, and one that flaps only if most are down", () => {
+test("a proxy may take back a failed node, and one that flaps only if the others cannot do without it", () => {
   assert.deepEqual(returning({}), ["a:80"]);
   assert.deepEqual(returning({ balancer: "type: envoy" }), ["a:80"]);
   assert.deepEqual(returning({ past: flap }), []);
@@ -26,6 +26,23 @@ test("a proxy may take back a failed node, and one that flaps only if most are d
     "a:80",
     "b:80",
   ]);
+});
+
+test("after rolling restarts, a proxy may take back a node that has failed as often as the others", () => {
+  const restarts = (script) => {
+    script.decide([A, B, C], "healthy");
+    for (const node of [A, B, C, A, B, C, A, B, C])
+      script.decide(node, "down", { isConclusive: true }).decide(node, "healthy");
+    return script.decide(A, "down", { isConclusive: true });
+  };
+
+  assert.deepEqual(returning({ past: restarts }), ["a:80"]);
+});
+
+test("a node that flapped long ago may replace one that fails now", () => {
+  const past = (script) => flap(script).at(3_600_000).decide(B, "degraded");
+
+  assert.ok(returning({ past }).includes("a:80"));
 });
 
 for (const balancer of ["type: haproxy, mode: file", "type: nginx, mode: file", "type: envoy"])

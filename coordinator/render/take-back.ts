@@ -7,7 +7,9 @@ import { protocolOf } from "../../common/config/proxies/protocol.js";
 import type { BalancerConfig } from "../../common/config/schema/balancers/balancer.js";
 import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import type { NodeRecord, StateView } from "../state/model.js";
-import { wasFlapping } from "../state/nodes/damping.js";
+import { isSuppressed } from "../state/nodes/damping.js";
+import { canSpareUnstable } from "../state/nodes/ranking.js";
+import { protectedNodes } from "../state/nodes/rotation.js";
 import { clusterNodes } from "../state/state.js";
 import { allowsTraffic, booleanOf } from "./attribute-values.js";
 import type { ProxyCheck } from "./proxy-check.js";
@@ -26,7 +28,9 @@ export function returningNodesOf(
   if (protocolOf(balancer, cluster.type) !== "http" || !repeatsAllChecks(proxyCheck, cluster)) return null;
   const nodes = clusterNodes(state, cluster.name);
   if (!nodes.every(isPlain)) return null;
-  return new Set(nodes.filter((node) => onlyFailsChecks(node, cluster, state)).map(({ addr }) => addr));
+  const failed = nodes.filter(onlyFailsChecks);
+  const damped = dampedOf(failed, nodes, cluster, state.panics.has(cluster.name));
+  return new Set(failed.filter((node) => !damped.has(node)).map(({ addr }) => addr));
 }
 
 /** Whether a server that passes the proxy's check passes ours too. With TLS, only ours verifies the certificate. */
@@ -41,14 +45,30 @@ function isPlain({ attributes: { backup = false, check = true } }: NodeRecord): 
   return booleanOf(backup) === false && booleanOf(check) === true;
 }
 
-/** Whether the node would be in rotation if it passed its checks. */
-function onlyFailsChecks(node: NodeRecord, { name, policy }: ClusterConfig, state: StateView): boolean {
+/** Whether the node would be in rotation if it passed its checks, apart from flap damping. */
+function onlyFailsChecks(node: NodeRecord): boolean {
   return (
     node.rotation.place === "out" &&
     (node.rotation.rule === "state" || node.rotation.rule === "certain") &&
     node.isStopped !== true &&
     node.requestFailures?.phase !== "ejected" &&
-    allowsTraffic(node.attributes) &&
-    !(policy.isDampingEnabled && wasFlapping(node) && !state.panics.has(name))
+    allowsTraffic(node.attributes)
+  );
+}
+
+/** The failed nodes that flap damping would hold out, as of the cluster's last failure, because rendering has no clock. */
+function dampedOf(
+  failed: readonly NodeRecord[],
+  nodes: readonly NodeRecord[],
+  cluster: ClusterConfig,
+  isInPanic: boolean,
+): ReadonlySet<NodeRecord> {
+  const { policy } = cluster;
+  const atMs = nodes.reduce((latest, { damping }) => Math.max(latest, damping.atMs), 0);
+  const flapping = failed.filter((node) => policy.isDampingEnabled && isSuppressed(node, atMs));
+  if (flapping.length === 0) return new Set();
+  const counted = protectedNodes(nodes, cluster);
+  return new Set(
+    canSpareUnstable(counted, { policy, size: counted.length, isInPanic, atMs }) ? flapping : [],
   );
 }

@@ -7,6 +7,7 @@ import { runningModules } from "../../../test/support/running-modules.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { fakeReplica, nodeRecord } from "../../../test/support/fake-replica.js";
 import type { FakeReplica } from "../../../test/support/fake-replica.js";
+import { FEATURE_LEVEL } from "../../state/features.js";
 import type { ControlContext } from "../context.js";
 import { nodeMethods } from "./node-methods.js";
 
@@ -71,6 +72,30 @@ test("enable ends an ejection, and undrain does not", async () => {
   ]);
 });
 
+for (const [situation, state, rotation, ageMs, isEnded] of [
+  ["held out", "healthy", { place: "out", rule: "damping" }, 0, true],
+  ["still down", "down", { place: "out", rule: "state" }, 0, true],
+  ["in rotation because it is needed", "healthy", { place: "in", rule: "state" }, 0, true],
+  ["stable since an hour", "healthy", { place: "in", rule: "state" }, 3_600_000, false],
+])
+  test(`enable ${isEnded ? "ends the damping of" : "leaves"} a flapping node that is ${situation}`, async () => {
+    const damping = { penalty: 3_000, atMs: new VirtualClock().wallMs() - ageMs };
+    const record = nodeRecord(NODE.cluster, NODE.addr, {
+      state,
+      damping,
+      rotation: { ...rotation, sinceMs: 0 },
+    });
+    const { methods, replica } = lagging((nodes) => nodes.set(KEY, record));
+    replica.state.featureLevel.level = FEATURE_LEVEL;
+
+    await methods.setNodeIntent(intent("enable"), CALL);
+
+    assert.deepEqual(
+      replica.proposed.map(({ endsPenalties }) => endsPenalties),
+      isEnded ? [true] : [],
+    );
+  });
+
 test("undrain does not clear a different override that was set concurrently", async () => {
   const { methods, replica } = lagging((nodes) =>
     nodes.set(KEY, nodeRecord(NODE.cluster, NODE.addr, { overlay: MAINTENANCE })),
@@ -131,7 +156,12 @@ function lagging(catchUp: (nodes: FakeReplica["nodes"]) => unknown) {
   const context = {
     replica,
     clock: new VirtualClock(),
-    knowledge: { evidenceOf: () => [], factsOf: () => ({}), warningsOf: () => [] },
+    knowledge: {
+      evidenceOf: () => [],
+      presentCauseOf: () => null,
+      factsOf: () => ({}),
+      warningsOf: () => [],
+    },
     modules: runningModules(),
     fleet: { localAgentOf: () => null },
   } as unknown as ControlContext;

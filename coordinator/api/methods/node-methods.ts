@@ -7,6 +7,7 @@ import type { NodeRef, Overlay, OverlayKind } from "../../../common/model/node.j
 import type { SetNodeIntentRequest } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Command } from "../../state/commands.js";
 import type { NodeRecord, RequestRecord } from "../../state/model.js";
+import { isFlapping } from "../../state/nodes/damping.js";
 import type { Requester } from "../../state/requests.js";
 import { clusterNodes } from "../../state/state.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
@@ -101,11 +102,12 @@ export function nodeMethods(context: ControlContext): NodeMethods {
       return oncePerRequest(replica, requester, "setOverlay", {
         execute: async () => {
           const record = requireNode(replica.state, node);
-          const overlay = overlayFor(request, record, context.clock.wallMs());
+          const nowMs = context.clock.wallMs();
+          const overlay = overlayFor(request, record, nowMs);
           const endsPenalties =
             request.intent === "enable" &&
             (record.requestFailures?.phase === "ejected" ||
-              (record.rotation.rule === "damping" && allows(replica.state, "rankedRotation")));
+              (isFlapping(record, nowMs) && allows(replica.state, "rankedRotation")));
           if (isSameOverlay(overlay, record.overlay) && !endsPenalties) {
             return { ...respond({ index: replica.state.index, node: record }), isUnchanged: true };
           }

@@ -44,15 +44,15 @@ const HALF_LIVES_MAX = 4;
 
 /** Whether the node left rotation for a failure, and has failed too often to return yet. */
 export function isSuppressed(node: NodeRecord, nowMs: number): boolean {
-  const { damping, rotation } = node;
+  const { rotation } = node;
   if (rotation.place !== "out" || !["state", "certain", "damping"].includes(rotation.rule)) return false;
-  const hasExpired = nowMs - damping.atMs >= HALF_LIVES_MAX * DAMPING_HALF_LIFE_MS;
-  return wasFlapping(node) && !hasExpired && decayedPenalty(damping, nowMs) > REUSE_AT;
+  return isFlapping(node, nowMs);
 }
 
-/** Whether the node's last failure was one of many. */
-export function wasFlapping({ damping }: NodeRecord): boolean {
-  return damping.penalty >= SUPPRESS_AT;
+/** Whether the node's last failure was one of many, and is recent enough to count. */
+export function isFlapping({ damping }: NodeRecord, nowMs: number): boolean {
+  const hasExpired = nowMs - damping.atMs >= HALF_LIVES_MAX * DAMPING_HALF_LIFE_MS;
+  return damping.penalty >= SUPPRESS_AT && !hasExpired && decayedPenalty(damping, nowMs) > REUSE_AT;
 }
 
 /** True for about 25 s after a single failure, and longer after several. */

@@ -32,10 +32,6 @@ export function chooseRotation(
   const ranked = nodes.map((node) => ({ node, rank: rankOf(node, inputs) })).sort(bestFirst);
   const byRank = groupBy(ranked, ({ rank }) => rank);
   const best = ranked[0]?.rank;
-  // Damping helps only against a node that is less stable than the others, not after a deploy or a shared fault.
-  const steady = ranked.filter(
-    ({ node, rank }) => rank === "healthy" && !hasFailedRecently(node, inputs.atMs),
-  ).length;
 
   let used = 0;
   let better = 0;
@@ -43,7 +39,7 @@ export function chooseRotation(
     const isDoubtful = rank === "unstable" || rank === "slow" || rank === "erring";
     let wanted = 0;
     if (rank === "healthy" || (isInPanic && (isDoubtful || rank === best))) wanted = peers.length;
-    else if (rank === "unstable") wanted = steady < size - budget ? peers.length : 0;
+    else if (rank === "unstable") wanted = canSpareUnstable(nodes, inputs) ? 0 : peers.length;
     else if (rank === "slow")
       wanted = Math.max(peers.length - budget, Math.min(peers.length, fewest - better));
     else if (rank === best) wanted = peers.length - budget;
@@ -55,6 +51,13 @@ export function chooseRotation(
   if (nodes.some(passesChecks)) used = Math.max(used, top.filter(passesChecks).length || top.length);
 
   return new Map(ranked.map((each, at) => [each.node, placementOf(each, at < used, isInPanic)]));
+}
+
+/** Damping helps only against a node that is less stable than the others, not after a deploy or a shared fault. */
+export function canSpareUnstable(nodes: readonly NodeRecord[], inputs: RankingInputs): boolean {
+  const { policy, size, isInPanic, atMs } = inputs;
+  const steady = nodes.filter((node) => rankOf(node, inputs) === "healthy" && !hasFailedRecently(node, atMs));
+  return !isInPanic && steady.length >= size - allowedRemovals(size, policy.removalBudget);
 }
 
 /** How many nodes of a cluster may be out of rotation on doubtful evidence. `share` is from 0 to 1. */
