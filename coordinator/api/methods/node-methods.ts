@@ -7,7 +7,7 @@ import type { NodeRef, Overlay, OverlayKind } from "../../../common/model/node.j
 import type { SetNodeIntentRequest } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Command } from "../../state/commands.js";
 import type { NodeRecord, RequestRecord } from "../../state/model.js";
-import { isFlapping } from "../../state/nodes/damping.js";
+import { hasFlappedRecently } from "../../state/nodes/damping.js";
 import type { Requester } from "../../state/requests.js";
 import { clusterNodes } from "../../state/state.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
@@ -107,7 +107,7 @@ export function nodeMethods(context: ControlContext): NodeMethods {
           const endsPenalties =
             request.intent === "enable" &&
             (record.requestFailures?.phase === "ejected" ||
-              (isFlapping(record, nowMs) && allows(replica.state, "rankedRotation")));
+              (hasFlappedRecently(record, nowMs) && allows(replica.state, "rankedRotation")));
           if (isSameOverlay(overlay, record.overlay) && !endsPenalties) {
             return { ...respond({ index: replica.state.index, node: record }), isUnchanged: true };
           }

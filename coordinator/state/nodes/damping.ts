@@ -46,11 +46,11 @@ const HALF_LIVES_MAX = 4;
 export function isSuppressed(node: NodeRecord, nowMs: number): boolean {
   const { rotation } = node;
   if (rotation.place !== "out" || !["state", "certain", "damping"].includes(rotation.rule)) return false;
-  return isFlapping(node, nowMs);
+  return hasFlappedRecently(node, nowMs);
 }
 
 /** Whether the node's last failure was one of many, and is recent enough to count. */
-export function isFlapping({ damping }: NodeRecord, nowMs: number): boolean {
+export function hasFlappedRecently({ damping }: NodeRecord, nowMs: number): boolean {
   const hasExpired = nowMs - damping.atMs >= HALF_LIVES_MAX * DAMPING_HALF_LIFE_MS;
   return damping.penalty >= SUPPRESS_AT && !hasExpired && decayedPenalty(damping, nowMs) > REUSE_AT;
 }
