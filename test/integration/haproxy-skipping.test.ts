@@ -169,6 +169,19 @@ longTest(
   },
 );
 
+longTest("a failed server is checked more often than a working one, so that it returns sooner", async (t) => {
+  const { servers, apply, skips, used } = await setUp(t);
+  const [a, b] = servers;
+  a.status = 503;
+  await apply({ down: [a] });
+
+  await until(() => b.checkCount >= 5, "five checks of a working server");
+
+  assert.ok(a.checkCount >= 2 * b.checkCount, `${a.checkCount} checks against ${b.checkCount}`);
+  await skips([]);
+  assert.deepEqual(await used(), addrsOf(servers));
+});
+
 longTest("a backup stands in, and a wrong check does not favour an unchecked server", async (t) => {
   const { servers, apply, skips, used } = await setUp(t);
   const [a, b] = servers;
@@ -225,12 +238,13 @@ type Server = Awaited<ReturnType<typeof startServer>>;
 
 /** Only its health endpoint fails. With the status null, that endpoint hangs. */
 async function startServer(t: TestContext) {
-  const state = { status: 200 as number | null, checks: new Map<string, IncomingMessage>() };
+  const state = { status: 200 as number | null, checkCount: 0, checks: new Map<string, IncomingMessage>() };
   const server = createServer((request, response) => {
     const { url = "" } = request;
     if (url.startsWith("/stream")) return void response.write(".");
     if (!url.startsWith("/health")) return void response.end(`127.0.0.1:${request.socket.localPort}`);
     state.checks.set(url, request);
+    state.checkCount++;
     if (state.status !== null) response.writeHead(state.status).end();
   });
   await once(server.listen(0, "127.0.0.1"), "listening");

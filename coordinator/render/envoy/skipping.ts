@@ -3,6 +3,7 @@
  * `health_status`. So a cluster that skips lists only the nodes that may get traffic, now or when they recover.
  */
 import type { JsonObject } from "../../../common/config/json.js";
+import { recoveryIntervalMs } from "../../../common/config/proxies/lines/may-return.js";
 import type { Protocol } from "../../../common/config/proxies/protocol.js";
 import type { BalancerConfig } from "../../../common/config/schema/balancers/balancer.js";
 import { formatAddress, publicHost } from "../../../common/model/address.js";
@@ -60,15 +61,13 @@ function checkSocketOf(
 /** Selects `EnvoySkipping.socket` among a cluster's transport sockets. */
 export const CHECK_SOCKET_TAG = "check";
 
-/** The interval for a skipped node, so that it returns promptly even if checks are rare. */
-const RECOVERY_MS = 1_000;
-
 /** The fields of the Envoy cluster. They close no connection, because the check may be wrong. */
 export function skippingFieldsOf({ check, socket }: EnvoySkipping, protocol: Protocol): JsonObject {
   // With HTTP, Envoy would count dropped requests too, so that one client could eject healthy nodes.
   const passive = protocol === "tcp" ? { outlier_detection: FAILED_CONNECTS } : {};
   if (check === null) return passive;
   const { intervalMs, timeoutMs, fall, request } = check;
+  const recovery = toProtoDuration(recoveryIntervalMs(intervalMs));
   return {
     ...passive,
     health_checks: [
@@ -76,10 +75,10 @@ export function skippingFieldsOf({ check, socket }: EnvoySkipping, protocol: Pro
         timeout: toProtoDuration(timeoutMs),
         interval: toProtoDuration(intervalMs),
         unhealthy_edge_interval: toProtoDuration(CONFIRM_MS),
-        unhealthy_interval: toProtoDuration(RECOVERY_MS),
+        unhealthy_interval: recovery,
         // Until a cluster's first request, these two replace the other intervals. The default is a minute.
         no_traffic_healthy_interval: toProtoDuration(intervalMs),
-        no_traffic_interval: toProtoDuration(RECOVERY_MS),
+        no_traffic_interval: recovery,
         unhealthy_threshold: fall,
         healthy_threshold: 1,
         // An open connection would block a server that takes only one, and hide that new ones fail.

@@ -9,6 +9,7 @@ import {
 } from "../../../common/config/proxies/lines/haproxy-directives.js";
 import type { Directive } from "../../../common/config/proxies/lines/haproxy-directives.js";
 import { CHECK_ONLY } from "../../../common/config/proxies/lines/haproxy-keywords.js";
+import { recoveryIntervalMs } from "../../../common/config/proxies/lines/may-return.js";
 import { protocolOf } from "../../../common/config/proxies/protocol.js";
 import { routedClustersOf } from "../../../common/config/proxies/route-table.js";
 import { checkedBackendOf } from "../../../common/model/checked-backend.js";
@@ -150,7 +151,11 @@ function timingLines(
 ): readonly string[] {
   const isUnset = (parameter: string): boolean => serverDefaultOf(own, parameter) === undefined;
   const parameters = Object.entries({
-    ...(isUnset("inter") && { inter: `${intervalMs}ms`, fastinter: `${CONFIRM_MS}ms` }),
+    ...(isUnset("inter") && {
+      inter: `${intervalMs}ms`,
+      fastinter: `${CONFIRM_MS}ms`,
+      downinter: `${recoveryIntervalMs(intervalMs)}ms`,
+    }),
     fall,
     rise: 1,
   }).filter(([parameter]) => isUnset(parameter));
