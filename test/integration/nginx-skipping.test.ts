@@ -33,14 +33,55 @@ longTest(
     let failed = 0;
     for (let sent = 0; sent < 300; sent++) if ((await send("POST", "/")) === "502") failed++;
     // nginx learns only from failed requests, and has to try the server again now and then.
-    assert.ok(failed <= 5 + (performance.now() - startMs) / 1_000, `${failed} of 300 requests failed`);
+    assert.ok(failed <= 11 + (performance.now() - startMs) / 1_000, `${failed} of 300 requests failed`);
 
     modes[0] = "healthy";
     await sleep(5_000);
     assert.equal(await responses(), "0 1 2", "a restarted server soon takes its share again");
 
-    for (let sent = 0; sent < 10; sent++) await send("GET", "/drop");
+    for (let sent = 0; sent < 30; sent++) await send("GET", "/drop");
     assert.match(await responses(), /^\d( \d)*$/);
+  },
+);
+
+longTest("a trickle of requests that every server drops takes no server out", async (t) => {
+  const { send, responses } = await serving(t);
+
+  for (let sent = 0; sent < 15; sent++) {
+    await send("POST", "/drop");
+    await sleep(300);
+    assert.equal(await responses(), "0 1 2");
+  }
+});
+
+longTest("a flood of such requests does not send all traffic to a server that was taken back", async (t) => {
+  const { apply, send, responses, settlesOn } = await serving(t);
+  await apply([{ place: "out", mayReturn: true }]);
+  await settlesOn("0 1 2");
+
+  for (let round = 0; round < 3; round++) {
+    for (let sent = 0; sent < 30; sent++) await send("GET", "/drop");
+    assert.equal(await responses(), "0 1 2");
+  }
+});
+
+longTest(
+  "a reload that has waited for reload_every takes back a server that recovered meanwhile",
+  async (t) => {
+    const { applier, make, bundle, modes, responses, nginx, path } = await serving(t);
+    applier.close?.();
+    const paced = make(5_000);
+    const failed = { place: "out", mayReturn: true } as const;
+    modes[0] = "unavailable";
+    await paced.apply(bundle([failed]), t.signal);
+    const waiting = paced.apply(bundle([failed, { place: "out" }]), t.signal);
+    await until(async () => (await readFile(path, "utf8")).match(/ down;/g).length === 2, "the new file");
+
+    modes[0] = "healthy";
+
+    assert.equal((await waiting).error, "");
+    await until(async () => (await nginx.workers()).length === 1, "the old worker's exit");
+    assert.equal(await responses(), "0 2");
   },
 );
 
@@ -54,7 +95,7 @@ longTest(
     await settlesOn("1 2");
     assert.deepEqual(await applier.observe(), observed, "a skip is not drift");
     assert.equal((await apply()).method, "unchanged");
-    for (let sent = 0; sent < 10; sent++) await send("GET", "/drop");
+    for (let sent = 0; sent < 30; sent++) await send("GET", "/drop");
     assert.match(await responses(), /^\d( \d)*$/, "bad requests do not bring the server back");
 
     applier.close?.();
@@ -62,7 +103,7 @@ longTest(
     modes[0] = "healthy";
     modes[1] = "hung";
     await until(
-      async () => (await readFile(path, "utf8")).includes(`${addrs[1]} max_fails=3 fail_timeout=2s down`),
+      async () => new RegExp(`${addrs[1]} [^;]* down;`).test(await readFile(path, "utf8")),
       "a mark",
     );
     await settlesOn("0 2");
@@ -166,7 +207,7 @@ longTest("the user's backup serves only when all other servers fail", async (t) 
   await apply([{}, {}, { attributes: { backup: true } }]);
   await settlesOn("0 1");
 
-  for (let sent = 0; sent < 10; sent++) await send("GET", "/drop");
+  for (let sent = 0; sent < 30; sent++) await send("GET", "/drop");
   assert.equal(await responses(), "0 1");
 
   modes.fill("unavailable", 0, 2);
@@ -298,7 +339,7 @@ async function serving(
       async () => (await responses()) === wanted && (await nginx.workers()).length === 1,
       `only ${wanted} respond`,
     );
-  return { applier, apply, bundle, make, modes, addrs, stop, send, responses, settlesOn, path };
+  return { applier, apply, bundle, make, modes, addrs, stop, send, responses, settlesOn, nginx, path };
 }
 
 async function startServers(t: TestContext) {

@@ -22,11 +22,11 @@ const ATTEMPTS_MAX = 8;
 
 export interface FileApplier extends Applier {
   /**
-   * Changes what `forHost` has added to the installed file, which clusterduck must own entirely. The generation stays.
+   * Applies the driver's `refresh` to the installed file, which clusterduck must own entirely.
    * Leaves the change to an urgent bundle that is waiting, which a reload of its own would delay by `reload_every`.
    * @returns The error, or empty.
    */
-  rewrite(edit: (text: string) => string, signal: AbortSignal): Promise<string>;
+  rewrite(signal: AbortSignal): Promise<string>;
 }
 
 /**
@@ -120,7 +120,7 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
     return isRejected && bundle.mustReload !== true ? updateServersOnly(tools, job, result) : result;
   }
 
-  async function rewrite(edit: (text: string) => string, signal: AbortSignal): Promise<string> {
+  async function rewrite(signal: AbortSignal): Promise<string> {
     const stored = await store.load();
     const onDisk = await files.read(stored.files);
     if (onDisk === null || signal.aborted || queue.hasUrgent()) return "";
@@ -134,7 +134,7 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
       fencing: stored.fencing,
       isUrgent: true,
     };
-    const desired = toDesiredFile(edit(onDisk), "all", null, proxy);
+    const desired = toDesiredFile(proxy.refresh?.(onDisk) ?? onDisk, "all", null, proxy);
     const tools = { ...currentTools(), hasNewer: () => queue.hasUrgent() };
     return (await updateProxy(tools, { bundle, stored, onDisk, desired, signal })).error;
   }
@@ -220,7 +220,7 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
   return {
     apply: (bundle, signal) => queue.submit(bundle, signal),
     observe: () => queue.whenIdle(retryAndObserve),
-    rewrite: (edit, signal) => queue.whenIdle(() => rewrite(edit, signal)).catch(messageOf),
+    rewrite: (signal) => queue.whenIdle(() => rewrite(signal)).catch(messageOf),
     health: async () => {
       // A failed update is reported already, and the checks would repeat its cause.
       const [health, found] = await Promise.all([

@@ -38,10 +38,6 @@ export async function reloadAndVerify(
   const { target, proxy, store } = tools;
   const { bundle, desired } = job;
   const { title } = PROXY_RULES[proxy.kind];
-  if (!(await awaitRateLimit(tools, job))) {
-    const problem = "The reload was skipped because a newer update arrived or clusterduck is stopping";
-    return { ...failedResult("refused", bundle.generation, problem, pending.warnings), isUnfinished: true };
-  }
   const outcome = await reloadNow(tools, job, pending.outage);
   if (outcome.kind === "skipped") {
     const result = appliedResult(bundle, "unchanged", pending.status, false, pending.warnings);
@@ -126,17 +122,17 @@ async function finishReloadDuringOutage(
   return { ...result, warnings: [...warnings, outage.warning] };
 }
 
-/** Enforces the reload rate limit. False if cancelled, or if a newer bundle arrived, whose reload covers this one. */
-async function awaitRateLimit(
+/** Enforces the reload rate limit. `skipped` if cancelled, or if a newer bundle arrived, whose reload covers this one. */
+export async function awaitRateLimit(
   { target, proxy, store, clock, reloads, hasNewer, preemption }: ApplyTools,
   { bundle, desired, signal }: ApplyJob,
-): Promise<boolean> {
+): Promise<"allowed" | "waited" | "skipped"> {
   const allowedAtMs = reloads.lastMs === null ? 0 : reloads.lastMs + target.reloadEveryMs;
   const waitMs = allowedAtMs - clock.monotonicMs();
-  if (waitMs <= 0 || bundle.hasNewPrimary === true) return true;
-  if (proxy.isCutover?.((await store.loadLastGood()) ?? "", desired.text) === true) return true;
+  if (waitMs <= 0 || bundle.hasNewPrimary === true) return "allowed";
+  if (proxy.isCutover?.((await store.loadLastGood()) ?? "", desired.text) === true) return "allowed";
   await withAnySignal([signal, preemption], (either) => clock.sleep(waitMs, either));
-  return !signal.aborted && !hasNewer();
+  return signal.aborted || hasNewer() ? "skipped" : "waited";
 }
 
 async function reloadNow(

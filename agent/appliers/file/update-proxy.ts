@@ -21,7 +21,7 @@ import { isRunningStructure, parseDiskState } from "./disk/disk-state.js";
 import { canQuery } from "./driver.js";
 import type { RuntimeStatus, SocketOutage, Validation } from "./driver.js";
 import { pathsOf } from "./disk/managed-files.js";
-import { reloadAndVerify } from "./reload.js";
+import { awaitRateLimit, reloadAndVerify } from "./reload.js";
 import { isForeignFile, keepOriginals } from "./takeover.js";
 
 /** Well above the validation time of the largest known file (10,000 servers: 1.1 s). */
@@ -67,6 +67,17 @@ export async function updateProxy(tools: ApplyTools, job: ApplyJob): Promise<Att
   if (isCurrent) {
     await Promise.all([storeLoaded(tools, job, validated, status), store.saveLastGood(desired.text)]);
     return appliedResult(bundle, "runtime", status, true, warnings);
+  }
+  const turn = await awaitRateLimit(tools, job);
+  if (turn === "skipped") {
+    const problem = "The reload was skipped because a newer update arrived or clusterduck is stopping";
+    return { ...failedResult("refused", bundle.generation, problem, warnings), isUnfinished: true };
+  }
+  // Otherwise a server that failed or recovered during the wait would have to wait for the next reload.
+  const refreshed = turn === "waited" && desired.owned === "all" ? proxy.refresh?.(desired.text) : undefined;
+  if (refreshed !== undefined && refreshed !== desired.text) {
+    const written = { ...job, stored: await store.load(), onDisk: desired.text };
+    return updateProxy(tools, { ...written, desired: toDesiredFile(refreshed, "all", null, proxy) });
   }
   return reloadAndVerify(tools, job, { validated, warnings, status, before, outage });
 }

@@ -28,7 +28,7 @@ import { replaceUpstreamServers, withoutSkipMarks } from "./skip/upstream-text.j
 export function createNginxApplier(options: ApplierOptions): Applier {
   const { path } = options.target;
   let unresolved: ReadonlySet<string> = new Set();
-  const skipping: SkipLoop = new SkipLoop(options, (edit, signal) => applier.rewrite(edit, signal));
+  const skipping: SkipLoop = new SkipLoop(options, (signal) => applier.rewrite(signal));
   const applier = createFileApplier(
     driverOf(
       options,
@@ -75,6 +75,7 @@ function driverOf(
     isCutover,
     forHost: (text, kept) =>
       markSkipped(halfClose.forHost(lines.forHost(disableNames(text, unresolved()), kept))),
+    refresh: markSkipped,
     isGenerated: (text) => /^# (nginx configuration|Upstreams) of clusterduck's balancer /m.test(text),
     linesToKeep: (text) => processLinesOf(text, target),
     asRendered: (text) => lines.asRendered(halfClose.asRendered(restoreNames(withoutSkipMarks(text)))),

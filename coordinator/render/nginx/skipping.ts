@@ -14,11 +14,14 @@ import { frontendOf, type ClusterSlice, type NodeSlice } from "../balancer-view.
 import { checkPortOf, type CheckRequest } from "../proxy-check.js";
 import { LINE_BYTES_MAX } from "./server-line.js";
 
+/** nginx's default of 10 s would leave the load of a server that restarts within a second to the others. */
+const CONNECTION_CHECK = "max_fails=3 fail_timeout=2s";
 /**
- * With nginx's defaults, one request that the servers drop takes up to four of them out, and a server that restarts within a
- * second leaves its load to the others for ten.
+ * A request that the servers drop counts against each one that it is retried on, and a success resets the count only after
+ * `fail_timeout` without a failure. With any timeout, a trickle of such requests would therefore take healthy servers out.
+ * With 0, the count can be reset every second, and a skipped server is tried as often. Source: ngx_http_upstream_round_robin.c.
  */
-const PASSIVE_CHECK = "max_fails=3 fail_timeout=2s";
+const REQUEST_CHECK = "max_fails=10 fail_timeout=0";
 /** Any other line of the user may add servers, or choose a method that forbids `backup`. */
 const NEUTRAL_DIRECTIVE = /^(zone|least_conn|keepalive\w*|resolver\w*)$/;
 /** A second line for the server would defeat these. */
@@ -41,7 +44,8 @@ export function withPassiveChecks(
     directivesOf(backendOptions).every(([name]) => name === undefined || NEUTRAL_DIRECTIVE.test(name)) &&
     nodes.every((node) => isChecked(node) && OWN_LIMITS.every((name) => node.attributes[name] === undefined));
   if (!isLeftToUs) return servers;
-  const checked = servers.map((line) => line.replace(ENABLED, `$1${PASSIVE_CHECK};`));
+  const check = protocol === "tcp" ? CONNECTION_CHECK : REQUEST_CHECK;
+  const checked = servers.map((line) => line.replace(ENABLED, `$1${check};`));
   // nginx has one tier of backups, so the user's backup is the last resort. Bad requests must not send all clients
   // there. In a stream only failed connection attempts count, which a client cannot cause.
   if (servers.some((line) => ENABLED_BACKUP.test(line))) return protocol === "tcp" ? checked : servers;

@@ -28,15 +28,17 @@ const REPORT_AFTER_MS = 5_000;
 export class LocalChecks {
   readonly #clock: Clock;
   readonly #onNews: () => void;
+  readonly #createCheck: typeof createHealthCheck;
   #schedule: Schedule | null = null;
   #text = "";
   #upstreams: readonly (readonly CheckedServer[])[] = [];
   #tracked: ReadonlyMap<string, Tracked> = new Map();
 
   /** @param onNews Called after a check that may change `isOutdated`. */
-  constructor(clock: Clock, onNews: () => void) {
+  constructor(clock: Clock, onNews: () => void, createCheck = createHealthCheck) {
     this.#clock = clock;
     this.#onNews = onNews;
+    this.#createCheck = createCheck;
   }
 
   get isEmpty(): boolean {
@@ -76,7 +78,7 @@ export class LocalChecks {
     this.#schedule ??= createSchedule({
       clock: this.#clock,
       random: systemRandom,
-      createCheck: createHealthCheck,
+      createCheck: this.#createCheck,
       execChecks: {},
       processWatcher: null,
       hostLoadSource: null,
@@ -120,7 +122,9 @@ export class LocalChecks {
         const installed = this.#tracked.get(server.key)?.server;
         const isMarked = installed?.isMarked === true && installed.isInRotation === server.isInRotation;
         const { results, skips } = this.#track({ ...server, isMarked });
-        return { ...server, results, skips, isUsed: server.isInRotation !== isMarked };
+        // Panic mode may add a server that is known to be unreachable. Keeping it out takes no reload, so no patience either.
+        const staysOut = installed?.isInRotation === false && results?.reach.kind === "failing";
+        return { ...server, results, skips, isUsed: server.isInRotation !== isMarked && !staysOut };
       });
     const used = new Set(chooseServers(candidates, this.#clock.monotonicMs()));
     return new Set(candidates.filter((each) => used.has(each) !== each.isInRotation).map(({ key }) => key));

@@ -63,7 +63,7 @@ export class SkipLoop {
     do {
       await clock.sleep(ROUND_MS, signal);
       if (checks.isEmpty || !(checks.isOutdated || this.#mayNeedReload === true)) continue;
-      const error = await this.#rewrite((text) => checks.mark(text), signal);
+      const error = await this.#rewrite(signal);
       await this.refresh();
       // A first error may only mean that an update has taken over the reload.
       const isStuck = error !== "" && this.#mayNeedReload === true;

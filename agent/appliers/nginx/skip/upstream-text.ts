@@ -9,7 +9,10 @@ import {
   LAST_RESORT_COMMENT,
 } from "../../../../common/config/proxies/lines/nginx-check-comments.js";
 import { tryOr } from "../../../../common/errors.js";
-import { MAY_RETURN_COMMENT } from "../../../../common/config/proxies/lines/may-return.js";
+import {
+  MAY_RETURN_COMMENT,
+  recoveryIntervalMs,
+} from "../../../../common/config/proxies/lines/may-return.js";
 import { nodeKey, type NodeRef } from "../../../../common/model/node.js";
 import { parseStateFile } from "../../file/applier-state.js";
 import { replaceServerLines } from "../../replace-server-lines.js";
@@ -28,6 +31,7 @@ export type CheckedServer = {
 
 export const UPSTREAM = /^[ \t]*upstream[ \t]+(\S+)[ \t]*\{\n(?:(?![ \t]*\}).*\n)*/gm;
 export const SERVER = /^([ \t]*)server ([^ ;]+)( [^;]*)?;/;
+const PASSIVE_CHECK = /^[ \t]*server [^;]*( max_fails=\d+ fail_timeout=\w+);/m;
 /** Stands for a server whose host name does not resolve. */
 const PLACEHOLDER = "127.0.0.1:1";
 
@@ -90,7 +94,8 @@ function serversOf(lines: readonly string[]): ReadonlyMap<number, CheckedServer>
 function checkOf(shared: z.infer<typeof checkSchema>, addr: string, port: string | undefined): CheckConfig {
   const { type, everyMs, timeoutMs, fall, trafficProxyProtocol } = shared;
   const options = port === undefined ? shared.options : { ...shared.options, port: Number(port) };
-  const check = { id: type, type, options, everyMs, timeoutMs, fall, rise: 1 };
+  const failingEveryMs = recoveryIntervalMs(everyMs);
+  const check = { id: type, type, options, everyMs, failingEveryMs, timeoutMs, fall, rise: 1 };
   return trafficProxyProtocol !== undefined && tryOr(() => usesTrafficPort(check, addr), false)
     ? { ...check, trafficProxyProtocol }
     : check;
@@ -112,21 +117,27 @@ export function withSkipMarks(
     const isChosen = (at: number): boolean => chosen.has(servers.get(at)?.key ?? "");
     const addresses = new Set(lines.map((_, at) => (isChosen(at) ? servers.get(at)?.node.addr : null)));
     const hasBackup = lines.some((line) => /^[ \t]*server\s[^;]*\sbackup\b(?! down)/.test(line));
+    const passiveCheck = PASSIVE_CHECK.exec(block.includes(LAST_RESORT_COMMENT) ? block : "")?.[1];
     const added: string[] = [];
     const [opening, ...rest] = lines.map((line, at) => {
       const [, indentation, addr, parameters = ""] = SERVER.exec(line) ?? [];
       const server = `${indentation}server ${addr}`;
+      const weight = Number(/ weight=(\d+)/.exec(parameters)?.[1] ?? 1) * PREFERENCE;
+      const lastResort = `${server} weight=${weight} max_fails=0 backup;`;
       if (servers.get(at)?.mayReturn) {
         const enabled = server + parameters.replace(" down", "");
-        if (isChosen(at)) return `${enabled};${CHANGED}${line.trimStart()}`;
-        if (!hasBackup || block.includes(LAST_RESORT_COMMENT)) added.push(`${enabled} backup;${ADDED}`);
+        if (isChosen(at)) {
+          // Unless it is checked like the others, it gets all traffic when bad requests fail their checks.
+          if (passiveCheck !== undefined) added.push(lastResort + ADDED);
+          return `${enabled.replace(" max_fails=0", (none) => passiveCheck ?? none)};${CHANGED}${line.trimStart()}`;
+        }
+        if (!hasBackup || passiveCheck !== undefined) added.push(`${enabled} backup;${ADDED}`);
       } else if (isChosen(at)) {
         if (!hasBackup) added.push(`${server}${parameters} backup;${ADDED}`);
         return `${server}${parameters} down;${CHANGED}${line.trimStart()}`;
       }
       if (!isLastResort(line) || addr === PLACEHOLDER || addresses.has(addr)) return line;
-      const weight = Number(/ weight=(\d+)/.exec(parameters)?.[1] ?? 1) * PREFERENCE;
-      return `${server} weight=${weight} max_fails=0 backup;${CHANGED}${line.trimStart()}`;
+      return `${lastResort}${CHANGED}${line.trimStart()}`;
     });
     // nginx rejects `backup` only after `hash` or `random`. Both fall back to round robin, which uses backups.
     return [opening, ...added, ...rest].join("\n");
