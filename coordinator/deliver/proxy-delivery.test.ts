@@ -193,7 +193,7 @@ test("an addition is batched only if the proxy has not missed the removal before
   });
 });
 
-test("a proxy that missed a failover is told of the new primary, and only once", () => {
+test("the update after a missed failover skips reload_every, once", () => {
   const { target, bundles } = harness();
   target.setBundle(bundle("failover", { isUrgent: true, hasNewPrimary: true }));
   target.onDisconnected();

@@ -76,7 +76,7 @@ for (const [situation, state, rotation, ageMs, isEnded] of [
   ["held out", "healthy", { place: "out", rule: "damping" }, 0, true],
   ["still down", "down", { place: "out", rule: "state" }, 0, true],
   ["in rotation because it is needed", "healthy", { place: "in", rule: "state" }, 0, true],
-  ["stable since an hour", "healthy", { place: "in", rule: "state" }, 3_600_000, false],
+  ["stable for an hour", "healthy", { place: "in", rule: "state" }, 3_600_000, false],
 ] as const)
   test(`enable ${isEnded ? "ends the damping of" : "leaves"} a flapping node that is ${situation}`, async () => {
     const damping = { penalty: 3_000, atMs: new VirtualClock().wallMs() - ageMs };
