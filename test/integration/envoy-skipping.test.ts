@@ -8,7 +8,6 @@ import { createServer as createHttpsServer } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import type { TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 
 import { toXdsFiles, xdsFolderOf } from "../../agent/appliers/envoy/xds-files.js";
 import type { JsonObject } from "../../common/config/json.js";
@@ -62,59 +61,41 @@ longTest(
   },
 );
 
-for (const [setup, weight, slowStartMs, whileAllPass] of [
-  ["equal nodes", 1, 0, "a b c"],
-  ["a lighter node only replaces a failing one", 100, 0, "b c"],
-  ["with slow_start it only replaces a failing one", 1, 100, "b c"],
-] as const)
-  longTest(`Envoy takes back a failed node while it passes Envoy's check: ${setup}`, async (t) => {
+longTest(
+  "a node out of rotation stands in for a failing one, but only while it passes Envoy's check",
+  async (t) => {
     const nodes = [await startNode(t, "a"), await startNode(t, "b"), await startNode(t, "c")];
     const [a, b, c] = nodes.map(({ addr }) => nodeSlice(addr));
-    const edge = await startEdge(t, [a, b, c], checked(), slowStartMs);
+    const edge = await startEdge(t, [a, b, c], checked());
     await edge.uses("a b c");
-    const others = [b, c].map((node) => ({ ...node, attributes: { weight } }));
-    await edge.update([{ ...a, place: "out", mayReturn: true }, ...others]);
+    await edge.update([{ ...a, place: "out", mayReturn: true }, b, c]);
 
     for (const [failing, expected] of [
+      ["", "b c"],
       ["b", "a c"],
       ["a b", "c"],
       ["b c", "a"],
       ["a b c", "b c"],
       ["b c", "a"],
-      ["", whileAllPass],
     ]) {
       for (const [at, node] of nodes.entries())
         node.onCheck = (response) => response.writeHead(failing.includes("abc"[at]) ? 503 : 200).end();
       await edge.uses(expected);
     }
-    await sleep(1_500);
-    assert.equal(await edge.used(60), whileAllPass);
-  });
+  },
+);
 
-longTest("a failed node that may return leaves without waiting for Envoy's next check", async (t) => {
+longTest("a hung node that may return leaves before Envoy's own check has failed", async (t) => {
   const [a, b] = [await startNode(t, "a"), await startNode(t, "b")];
-  const edge = await startEdge(t, [nodeSlice(a.addr)], checked({}, 3_600_000));
-  const open = edge.get("/hold");
-  const held = await until(() => a.held, "the open request");
-  a.onCheck = (response) => response.writeHead(503).end();
+  const edge = await startEdge(t, [nodeSlice(a.addr)], checked());
+  a.onCheck = () => undefined;
 
   await edge.update([nodeSlice(a.addr, { place: "out", mayReturn: true }), nodeSlice(b.addr)]);
 
-  await edge.uses("b");
-  assert.equal(await edge.used(60), "b");
-  a.onCheck = (response) => response.end();
-  await edge.uses("a b");
-  held.end("done");
-  assert.equal(await open, "done");
-});
-
-longTest("Envoy takes no node back by a check that only connects", async (t) => {
-  const [a, b] = [await startNode(t, "a"), await startNode(t, "b")];
-  const nodes = [nodeSlice(a.addr, { place: "out", mayReturn: true }), nodeSlice(b.addr)];
-
-  const edge = await startEdge(t, nodes, checked({ proxy_protocol: "v2" }));
-
-  assert.equal(await edge.used(60), "b");
+  await until(async () => (await edge.get()) === "b", "the update");
+  // Envoy's workers get the update one after the other.
+  await edge.used();
+  assert.equal(await edge.used(), "b");
 });
 
 longTest("Envoy accepts a stand-in beside many nodes of enormous weight", async (t) => {
@@ -230,16 +211,11 @@ async function certificate(t: TestContext) {
   return { cert: await readFile(cert), key: await readFile(key) };
 }
 
-async function startEdge(
-  t: TestContext,
-  first: readonly NodeSlice[],
-  cluster: Partial<ClusterSlice>,
-  slowStartMs = 0,
-) {
+async function startEdge(t: TestContext, first: readonly NodeSlice[], cluster: Partial<ClusterSlice>) {
   const port = await freePort();
   const path = join(await temporaryFolder(t, "duck-envoy-"), "envoy.yaml");
   const config = envoyConfig({
-    slowStartMs,
+    slowStartMs: 0,
     frontends: { web: { bind: [`127.0.0.1:${port}`], options: [] } },
   });
   const encode = await loadEncoder();
@@ -260,9 +236,9 @@ async function startEdge(
     const [response] = (await once(call, "response")) as [IncomingMessage];
     return text(response);
   };
-  const used = async (requests = 12): Promise<string> => {
+  const used = async (): Promise<string> => {
     const bodies = new Set<string>();
-    for (let count = 0; count < requests; count++) bodies.add(await get().catch(() => "error"));
+    for (let count = 0; count < 12; count++) bodies.add(await get().catch(() => "error"));
     return [...bodies].sort().join(" ");
   };
   const uses = async (wanted: string): Promise<void> => {

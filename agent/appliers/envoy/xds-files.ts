@@ -129,7 +129,7 @@ export function withEndpoints(lastGood: string, wanted: string): string {
   ];
   const panicking = new Set(old.clusters.filter(hasPanicMode).map(({ name }) => name));
   const fit = (assignment: JsonObject): JsonObject =>
-    withoutUnusable(assignment, panicking.has(assignment["cluster_name"]));
+    panicking.has(assignment["cluster_name"]) ? onlyHealthy(assignment) : assignment;
   const endpoints = new Map(next.endpoints.map((each) => [each["cluster_name"], fit(each)]));
   const assignments = new Map(next.clusters.map((each) => [each["name"], each["load_assignment"]]));
   return formatEnvoyJson({
@@ -150,15 +150,12 @@ function hasPanicMode(cluster: JsonObject): boolean {
   return (config?.healthy_panic_threshold?.value ?? 0) > 0;
 }
 
-/**
- * Omits the nodes out of rotation that other settings could send traffic to. Envoy's panic mode uses every listed endpoint, and
- * a degraded one relies on the check that it was rendered with.
- */
-function withoutUnusable(assignment: JsonObject, canPanic: boolean): JsonObject {
+/** Envoy's panic mode uses every listed endpoint, and settings without it list the nodes out of rotation too. */
+function onlyHealthy(assignment: JsonObject): JsonObject {
   const endpoints = (assignment["endpoints"] as readonly JsonObject[]).map((group) => ({
     ...group,
-    lb_endpoints: (group["lb_endpoints"] as readonly JsonObject[]).filter(({ health_status: status }) =>
-      canPanic ? status === "HEALTHY" : status !== "DEGRADED",
+    lb_endpoints: (group["lb_endpoints"] as readonly JsonObject[]).filter(
+      (each) => each["health_status"] === "HEALTHY",
     ),
   }));
   return { ...assignment, endpoints };

@@ -5,13 +5,13 @@ import type { JsonObject } from "../../../common/config/json.js";
 import type { BalancerConfig } from "../../../common/config/schema/balancers/balancer.js";
 import type { Address } from "../../../common/model/address.js";
 import { attributeOf } from "../../../common/config/problems/attribute-warnings.js";
+import { parseAlgorithm } from "../../../common/config/proxies/algorithm.js";
 import { PROXY_RULES } from "../../../common/config/proxies/proxy-rules.js";
 import { resolvedAddressOf } from "../../../common/model/address.js";
 import { booleanOf, integerOf, warnInvalid, type Warn } from "../attribute-values.js";
 import type { ClusterSlice, NodeSlice } from "../balancer-view.js";
 import { renderNodes } from "../render-nodes.js";
 import type { RenderNotes } from "../render-nodes.js";
-import { RETURNING_LOCALITY, returningOf } from "./returning.js";
 import { endpointCheckOf, repeatableRoleCheck } from "./role-check.js";
 import { endpointSkippingOf } from "./skipping.js";
 import type { EnvoySkipping } from "./skipping.js";
@@ -34,6 +34,9 @@ export type ClusterEndpoints = {
 const HEALTH = { in: "HEALTHY", draining: "DRAINING", out: "UNHEALTHY" } as const;
 const UNSUPPORTED_ATTRIBUTES = Object.keys(PROXY_RULES.envoy.attributes);
 const WEIGHT_MAX = 65_535;
+/** Envoy rejects a group of endpoints whose weights add up to more. */
+const TOTAL_WEIGHT_MAX = 2 ** 32 - 1;
+const ROTATION_WEIGHT_FACTOR = 10_000;
 
 type NodePart = {
   readonly addr: string;
@@ -83,13 +86,10 @@ export function renderEndpoints(
     sockets.size > 1
       ? { ...endpoint, metadata: { filter_metadata: { "envoy.transport_socket_match": { tag } } } }
       : endpoint;
-  const usable = context.skipping === null ? parts : usableOf(parts, balancer);
-  // A node that fails its requests still passes a check that only connects.
-  const failed = context.skipping?.check?.request == null ? [] : parts.filter(({ mayReturn }) => mayReturn);
-  const { serving, returning, overprovisioning } = returningOf(usable, failed, balancer);
-  const listed = [...serving, ...returning];
+  const listed =
+    context.skipping === null ? parts : withStandIns(usableOf(parts, balancer), standInsOf(parts, balancer));
   const [regular, backups] = [false, true].map((isBackup) =>
-    serving.filter((part) => part.isBackup === isBackup).map(withSocketTag),
+    listed.filter((part) => part.isBackup === isBackup).map(withSocketTag),
   ) as [JsonObject[], JsonObject[]];
   // One priority per backup, so that only one is used at a time, as in HAProxy. Otherwise writes would be split.
   const ranked = backups.slice(0, BACKUP_PRIORITIES_MAX).map((backup) => [backup]);
@@ -99,20 +99,15 @@ export function renderEndpoints(
   return {
     assignment: {
       cluster_name: cluster.name,
-      endpoints: [
-        ...groups.map((endpoints, priority) => ({
-          ...(priority === 0 ? {} : { priority }),
-          // Proxyless gRPC clients ignore a group without a locality and a weight.
-          ...(context.isHttp2 ? { locality: {}, load_balancing_weight: 1 } : {}),
-          lb_endpoints: endpoints,
-        })),
-        ...(returning.length === 0
-          ? []
-          : [{ locality: RETURNING_LOCALITY, lb_endpoints: returning.map(withSocketTag) }]),
-      ],
+      endpoints: groups.map((endpoints, priority) => ({
+        ...(priority === 0 ? {} : { priority }),
+        // Proxyless gRPC clients ignore a group without a locality and a weight.
+        ...(context.isHttp2 ? { locality: {}, load_balancing_weight: 1 } : {}),
+        lb_endpoints: endpoints,
+      })),
       // By default Envoy spills over to backups as soon as some regular nodes are down, and may panic.
       ...(groups.length > 1 || context.skipping !== null
-        ? { policy: { overprovisioning_factor: overprovisioning ?? OVERPROVISIONING_FACTOR } }
+        ? { policy: { overprovisioning_factor: overprovisioningOf(listed) } }
         : {}),
     },
     hasNames: listed.some(({ hasName }) => hasName),
@@ -131,6 +126,41 @@ function usableOf(parts: readonly NodePart[], { isCheckedByProxy }: BalancerConf
   if (isCheckedByProxy) return usable;
   const regular = usable.filter(({ isBackup }) => !isBackup);
   return regular.length > 0 ? regular : usable.slice(0, 1);
+}
+
+/**
+ * The failed nodes that take the share of a skipped one, once they pass Envoy's check. As equals, they would keep their
+ * traffic until that check has failed too. Envoy's hash rings ignore degraded endpoints.
+ */
+function standInsOf(parts: readonly NodePart[], { algorithm }: BalancerConfig): readonly NodePart[] {
+  if (parseAlgorithm(algorithm)?.kind === "hash") return [];
+  return parts
+    .filter(({ mayReturn }) => mayReturn)
+    .map((part) => ({ ...part, endpoint: { ...part.endpoint, health_status: "DEGRADED" } }));
+}
+
+/**
+ * If no endpoint passes its check, Envoy spreads requests over all of them by weight. The check may be wrong while the
+ * stand-ins are really dead, so the nodes in rotation outweigh them. While any endpoint passes, Envoy balances healthy
+ * and degraded ones separately, and the factor has no effect.
+ */
+function withStandIns(usable: readonly NodePart[], standIns: readonly NodePart[]): readonly NodePart[] {
+  if (standIns.length === 0) return usable;
+  const weightOf = ({ endpoint }: NodePart) => Number(endpoint["load_balancing_weight"] ?? 1);
+  const total = [...usable, ...standIns].reduce((sum, part) => sum + weightOf(part), 0);
+  const factor = Math.min(ROTATION_WEIGHT_FACTOR, Math.floor(TOTAL_WEIGHT_MAX / total));
+  const heavier = usable.map((part) => ({
+    ...part,
+    endpoint: { ...part.endpoint, load_balancing_weight: weightOf(part) * factor },
+  }));
+  return [...heavier, ...standIns];
+}
+
+/** With stand-ins, the nodes in rotation together make up exactly 100%. */
+function overprovisioningOf(listed: readonly NodePart[]): number {
+  const inRotation = listed.filter(({ mayReturn }) => !mayReturn).length;
+  if (inRotation === 0 || inRotation === listed.length) return OVERPROVISIONING_FACTOR;
+  return Math.ceil((100 * listed.length) / inRotation);
 }
 
 type NodeContext = UpstreamTlsContext & {
