@@ -22,7 +22,7 @@ const ATTEMPTS_MAX = 8;
 
 export interface FileApplier extends Applier {
   /**
-   * Applies the driver's `refresh` to the installed file, which clusterduck must own entirely.
+   * Applies the driver's `withLocalChecks` to the installed file, which clusterduck must own entirely.
    * Leaves the change to an urgent bundle that is waiting, which a reload of its own would delay by `reload_every`.
    * @returns The error, or empty.
    */
@@ -134,7 +134,7 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
       fencing: stored.fencing,
       isUrgent: true,
     };
-    const desired = toDesiredFile(proxy.refresh?.(onDisk) ?? onDisk, "all", null, proxy);
+    const desired = toDesiredFile(proxy.withLocalChecks?.(onDisk) ?? onDisk, "all", null, proxy);
     const tools = { ...currentTools(), hasNewer: () => queue.hasUrgent() };
     return (await updateProxy(tools, { bundle, stored, onDisk, desired, signal })).error;
   }

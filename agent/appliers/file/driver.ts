@@ -16,8 +16,8 @@ export type ProxyDriver = {
   readonly read: (text: string, owned: "all" | "markers") => ParsedProxyConfig;
   /** Adapts rendered text, which is the same for all hosts, to this host. `kept` comes from `linesToKeep`. */
   readonly forHost: (text: string, kept?: readonly string[]) => string;
-  /** Updates the part of `forHost`'s result that follows this host's own checks. The generation stays. */
-  readonly refresh?: (text: string) => string;
+  /** Returns a result of `forHost` with the servers that this host's own checks choose now. The generation does not change. */
+  readonly withLocalChecks?: (text: string) => string;
   /** Whether clusterduck generated a whole file. Absent if the content does not show that. */
   readonly isGenerated?: (text: string) => boolean;
   /** The lines of a hand-written file that a takeover must not drop. */

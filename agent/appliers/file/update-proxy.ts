@@ -74,7 +74,9 @@ export async function updateProxy(tools: ApplyTools, job: ApplyJob): Promise<Att
     return { ...failedResult("refused", bundle.generation, problem, warnings), isUnfinished: true };
   }
   // Otherwise a server that failed or recovered during the wait would have to wait for the next reload.
-  const refreshed = turn === "waited" && desired.owned === "all" ? proxy.refresh?.(desired.text) : undefined;
+  // The second pass is already allowed to reload, so it does not come here again.
+  const refreshed =
+    turn === "waited" && desired.owned === "all" ? proxy.withLocalChecks?.(desired.text) : undefined;
   if (refreshed !== undefined && refreshed !== desired.text) {
     const written = { ...job, stored: await store.load(), onDisk: desired.text };
     return updateProxy(tools, { ...written, desired: toDesiredFile(refreshed, "all", null, proxy) });

@@ -75,7 +75,7 @@ function driverOf(
     isCutover,
     forHost: (text, kept) =>
       markSkipped(halfClose.forHost(lines.forHost(disableNames(text, unresolved()), kept))),
-    refresh: markSkipped,
+    withLocalChecks: markSkipped,
     isGenerated: (text) => /^# (nginx configuration|Upstreams) of clusterduck's balancer /m.test(text),
     linesToKeep: (text) => processLinesOf(text, target),
     asRendered: (text) => lines.asRendered(halfClose.asRendered(restoreNames(withoutSkipMarks(text)))),

@@ -39,6 +39,29 @@ for (const [everyMs, withinMs] of [
     }
   });
 
+for (const [title, hasQuorum, expected] of [
+  ["restarts that the coordinators handled do not delay a server's next return", true, [A, B, C]],
+  ["without a quorum, a flapping server must pass for a while before it returns", false, [B, C]],
+])
+  test(title, async (t) => {
+    const failures = {};
+    const { clock, install } = start(t, failures, 1_000);
+    install(B, C);
+    let used;
+
+    for (let round = 0; round < 5; round++) {
+      if (hasQuorum) install(A, B, C);
+      failures[A] = "refused";
+      await clock.advance(3_000);
+      install(B, C);
+      delete failures[A];
+      await clock.advance(2_000);
+      used = install(B, C);
+    }
+
+    assert.deepEqual(used, expected);
+  });
+
 function start(t, failures, everyMs) {
   const clock = new VirtualClock();
   const checks = new LocalChecks(
@@ -54,10 +77,10 @@ function start(t, failures, everyMs) {
   );
   t.after(() => checks.follow(""));
   const check = { cluster: "web", type: "http", everyMs, timeoutMs: 1_000, fall: 3, options: {} };
-  /** Installs a file with one server in rotation. Returns the servers that get traffic. */
-  const install = (inRotation) => {
+  /** Installs a file with these servers in rotation. Returns the servers that get traffic. */
+  const install = (...inRotation) => {
     const servers = [A, B, C].map((addr) =>
-      addr === inRotation ? `server ${addr};` : `server ${addr} down;${MAY_RETURN_COMMENT}`,
+      inRotation.includes(addr) ? `server ${addr};` : `server ${addr} down;${MAY_RETURN_COMMENT}`,
     );
     const text = checks.mark(
       ["upstream web {", CHECK_COMMENT + JSON.stringify(check), ...servers, "}"].join("\n"),

@@ -122,7 +122,7 @@ export class LocalChecks {
         const installed = this.#tracked.get(server.key)?.server;
         const isMarked = installed?.isMarked === true && installed.isInRotation === server.isInRotation;
         const { results, skips } = this.#track({ ...server, isMarked });
-        // Panic mode may add a server that is known to be unreachable. Keeping it out takes no reload, so no patience either.
+        // Panic mode may add a server that is known to be unreachable. It is already disabled, so the delay before a skip does not apply.
         const staysOut = installed?.isInRotation === false && results?.reach.kind === "failing";
         return { ...server, results, skips, isUsed: server.isInRotation !== isMarked && !staysOut };
       });
@@ -140,10 +140,12 @@ export class LocalChecks {
     const recent = isMarked || nowMs - known.changedMs < STABLE_MS ? known.skips : 0;
     // The coordinators' decision is newer than the last pass.
     const isRefuted = isInRotation && !server.isInRotation && known.results?.check.kind === "passing";
+    // A removal by the coordinators does not count, because their flap damping covers it.
+    const isSkip = server.isInRotation ? server.isMarked : isMarked && !isInRotation;
     return {
       server,
       results: isRefuted ? null : known.results,
-      skips: recent + Number(server.isMarked),
+      skips: recent + Number(isSkip),
       changedMs: nowMs,
     };
   }

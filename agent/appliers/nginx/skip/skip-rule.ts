@@ -45,7 +45,7 @@ export type SkipCandidate = {
   readonly isUsed: boolean;
   /** Null before the first check. */
   readonly results: LocalResults | null;
-  /** How often this host has skipped the server or taken it back recently, including now. */
+  /** How often this host has skipped the server recently, including now. */
   readonly skips: number;
 };
 

@@ -117,7 +117,8 @@ export function withSkipMarks(
     const isChosen = (at: number): boolean => chosen.has(servers.get(at)?.key ?? "");
     const addresses = new Set(lines.map((_, at) => (isChosen(at) ? servers.get(at)?.node.addr : null)));
     const hasBackup = lines.some((line) => /^[ \t]*server\s[^;]*\sbackup\b(?! down)/.test(line));
-    const passiveCheck = PASSIVE_CHECK.exec(block.includes(LAST_RESORT_COMMENT) ? block : "")?.[1];
+    const hasLastResorts = block.includes(LAST_RESORT_COMMENT);
+    const passiveCheck = hasLastResorts ? PASSIVE_CHECK.exec(block)?.[1] : undefined;
     const added: string[] = [];
     const [opening, ...rest] = lines.map((line, at) => {
       const [, indentation, addr, parameters = ""] = SERVER.exec(line) ?? [];
@@ -128,10 +129,10 @@ export function withSkipMarks(
         const enabled = server + parameters.replace(" down", "");
         if (isChosen(at)) {
           // Unless it is checked like the others, it gets all traffic when bad requests fail their checks.
-          if (passiveCheck !== undefined) added.push(lastResort + ADDED);
+          if (hasLastResorts) added.push(lastResort + ADDED);
           return `${enabled.replace(" max_fails=0", (none) => passiveCheck ?? none)};${CHANGED}${line.trimStart()}`;
         }
-        if (!hasBackup || passiveCheck !== undefined) added.push(`${enabled} backup;${ADDED}`);
+        if (!hasBackup || hasLastResorts) added.push(`${enabled} backup;${ADDED}`);
       } else if (isChosen(at)) {
         if (!hasBackup) added.push(`${server}${parameters} backup;${ADDED}`);
         return `${server}${parameters} down;${CHANGED}${line.trimStart()}`;
