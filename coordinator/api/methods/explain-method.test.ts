@@ -3,8 +3,9 @@ import { test } from "node:test";
 
 import type { NodeState } from "../../../common/model/node.js";
 import { nodeRecord } from "../../../test/support/fake-replica.js";
+import { ScriptedState } from "../../../test/support/scripted-state.js";
 import type { ControlContext } from "../context.js";
-import { holdReasonText } from "./explain-method.js";
+import { holdReasonText, ruleTextsOf } from "./explain-method.js";
 
 const NODE = nodeRecord("web", "10.0.0.1:80");
 const TOO_FEW = "recent check results on only 1 of 3 coordinators";
@@ -24,6 +25,16 @@ test("a follower whose verdict differs from the committed state names the leader
   const text = holdReasonText(NODE, coordinator({ leaderId: "c1", isLeader: false }, "down"));
 
   assert.equal(text, "this coordinator votes down; the leader, c1, counts the votes");
+});
+
+test("a node that is still down is shown as flapping, until its failures are old", () => {
+  const script = new ScriptedState('{ web: { type: http, nodes: ["a:80", "b:80"] } }');
+  for (let round = 0; round < 4; round++) script.decide("web/a:80", "healthy").decide("web/a:80", "down");
+  const node = script.state.nodes.get("web/a:80");
+  const textAfter = (ms) => ruleTextsOf(node, script.state, node.sinceMs + ms).join();
+
+  assert.match(textAfter(0), /counts as flapping until .* UTC/);
+  assert.doesNotMatch(textAfter(3_600_000), /counts as flapping/);
 });
 
 function coordinator(

@@ -5,6 +5,7 @@ import { ballotToWire } from "../../../common/wire/ballot.js";
 import { MAX_DECISIONS_PER_NODE } from "../../state/bounds.js";
 import { previousPrimary } from "../../state/failover/failover-report.js";
 import type { NodeRecord, StateView } from "../../state/model.js";
+import { hasFlappedRecently, returnAtMs } from "../../state/nodes/damping.js";
 import { allowedRemovals } from "../../state/nodes/ranking.js";
 import { protectedNodes } from "../../state/nodes/rotation.js";
 import { clusterNodes } from "../../state/state.js";
@@ -45,7 +46,7 @@ export function explainMethod(context: ControlContext): ControlHandlers["explain
         .slice(0, RUNS_SHOWN)
         .map((run) => runView(run, state)),
       balancers: balancerViews(context).filter(({ clusters }) => clusters?.includes(node.cluster)),
-      rules: rulesOf(node, state),
+      rules: ruleTextsOf(node, state, context.clock.wallMs()),
       lateProxies: [...laggingProxyNames([node], context)],
       failovers: [...state.failovers.values()]
         .filter(
@@ -99,12 +100,15 @@ function requestEventsOf({ cluster, addr, epoch }: NodeRecord, state: StateView)
     .reverse();
 }
 
-function rulesOf(node: NodeRecord, state: StateView): string[] {
+export function ruleTextsOf(node: NodeRecord, state: StateView, nowMs: number): string[] {
   const cluster = state.config.value.clusters[node.cluster];
   if (cluster === undefined) return [];
   const { policy, checks } = cluster;
   const size = protectedNodes(clusterNodes(state, node.cluster), cluster).length;
   const removable = Math.min(size, allowedRemovals(size, policy.removalBudget));
+  const flapping = hasFlappedRecently(node, nowMs)
+    ? `; this node counts as flapping until ${formatUtcTime(returnAtMs(node.damping), nowMs)}`
+    : "";
   return [
     ...checks.map(
       (check) =>
@@ -114,7 +118,7 @@ function rulesOf(node: NodeRecord, state: StateView): string[] {
     `Quorum of coordinators: ${policy.quorum}`,
     `Removal budget: ${removable} of ${counted(size, "node")} (${Math.round(policy.removalBudget * 100)} % of the cluster, minimum 1); only slow and flapping nodes count`,
     `Panic mode: when more than ${Math.round(policy.panicThreshold * 100)} % of the nodes are unhealthy`,
-    `Flap damping: ${policy.isDampingEnabled ? "on" : "off"}`,
+    `Flap damping: ${policy.isDampingEnabled ? `on${flapping}` : "off"}`,
   ];
 }
 
