@@ -1,4 +1,5 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
+import { untilAborted, withAnySignal } from "../../../common/async/any-signal.js";
 import { Outbox } from "../../../common/async/outbox.js";
 import { repeatEvery } from "../../../common/async/repeat.js";
 import type { FileTrouble } from "../../../common/config/files/file-trouble.js";
@@ -100,12 +101,14 @@ export class VoteSender {
       const leader = clients.to(leaderId);
       const responses = leader.report(stream.requests(), { signal: stream.signal });
       for await (const { message } of responses) {
-        if (leader.outdated.aborted && stream === this.#stream && !stream.signal.aborted)
-          void this.#run(leaderId, term, stream);
         if (message.case !== "welcome") continue;
         endReplaced();
         this.#failures.reset();
         stream.onWelcome();
+        // The leader may stop trusting the old certificate before the next heartbeat.
+        void withAnySignal([leader.outdated, stream.signal], untilAborted).then(() =>
+          stream.signal.aborted ? undefined : this.#run(leaderId, term, stream),
+        );
       }
     } catch (thrown) {
       if (stream !== this.#stream) return;

@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { untilAborted } from "../../../common/async/any-signal.js";
+import { silentLogger } from "../../../common/logging/logger.js";
 import { HealthVoteSchema } from "../../../proto/gen/clusterduck/v1/tier_pb.js";
+import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import type { MemberVote } from "../context.js";
-import { VoteDeduplicator } from "./vote-sender.js";
+import { VoteDeduplicator, VoteSender } from "./vote-sender.js";
 import { decodeVote, encodeVote } from "./vote-wire.js";
 
 const NODE = { cluster: "web", addr: "10.0.0.1:80" };
@@ -100,4 +103,38 @@ test("the vote on a removed node is sent again when the node returns", () => {
   sent.forget(() => true);
 
   assert.equal(sent.claimSend({ node: NODE, vote: aVote() }, 1), true);
+});
+
+test("the vote stream moves to a renewed certificate without waiting for a heartbeat", async () => {
+  const clock = new VirtualClock();
+  const streams = [];
+  const to = () => {
+    const renewal = new AbortController();
+    return {
+      outdated: renewal.signal,
+      async *report(_, { signal }) {
+        streams.push({ signal, renewal });
+        yield { message: { case: "welcome" } };
+        await untilAborted(signal);
+      },
+    };
+  };
+  const log = { leadership: () => ({ leaderId: "c1", term: 1 }), onLeadership: () => () => undefined };
+  const sender = new VoteSender({
+    log,
+    state: { nodes: new Map() },
+    clients: { to },
+    clock,
+    logger: silentLogger,
+  });
+  const areOpen = () => streams.map(({ signal }) => !signal.aborted);
+  await clock.advance(1);
+
+  streams[0].renewal.abort();
+  await clock.advance(1);
+  assert.deepEqual(areOpen(), [false, true]);
+
+  sender.close();
+  await clock.advance(10_000);
+  assert.deepEqual(areOpen(), [false, false]);
 });
