@@ -1,6 +1,5 @@
 /** `npm run chaos`. options.ts has the usage, and docs/how-to/testing.md the method. */
-import { spawnSync } from "node:child_process";
-
+import { IS_ISOLATED, rerunIsolated } from "../support/isolated.js";
 import { describeSchedule } from "./describe.js";
 import { hunt } from "./hunt.js";
 import { USAGE, parseOptions } from "./options.js";
@@ -8,13 +7,6 @@ import type { ChaosOptions } from "./options.js";
 import { Simulators } from "./simulators.js";
 import { describeTrafficSchedule } from "./traffic/describe.js";
 import { huntTraffic } from "./traffic/hunt.js";
-
-/** Set inside the namespaces. The shell is process 1 there, so its end takes all servers with it. */
-const ISOLATED = "DUCK_CHAOS_ISOLATED";
-const ISOLATE = ["--net", "--pid", "--mount-proc", "--kill-child", "sh", "-c"];
-/** The private /run holds the hosts' namespaces and data, so that an interrupted run leaves no files. */
-const PREPARE = `mount -t tmpfs tmpfs /run && mkdir /run/data && ip link set lo up || exit 2
-DUCK_TESTS_DATA=/run/data TMPDIR=/run/data "$@"; exit $?`;
 
 const print = (text: string): void => void process.stdout.write(text);
 // A reader such as `head` may stop early.
@@ -45,7 +37,7 @@ async function run(options: ChaosOptions): Promise<number> {
       simulators.close(),
     );
   }
-  if (process.env[ISOLATED] === undefined) return runIsolated(options);
+  if (!IS_ISOLATED) return runIsolated(options);
   if (traffic !== null) {
     const { playTraffic } = await import("./traffic/play.js");
     return huntTraffic({
@@ -61,7 +53,6 @@ async function run(options: ChaosOptions): Promise<number> {
   return hunt({ ...options, play: playReal, print });
 }
 
-/** Runs this program again in namespaces of its own: no packet can leave them, and nothing outlives them. */
 async function runIsolated({ traffic }: ChaosOptions): Promise<number> {
   const { installPrograms } = await import("../../scripts/programs/install.mjs");
   const { needProgram } = await import("../support/needs.js");
@@ -72,15 +63,5 @@ async function runIsolated({ traffic }: ChaosOptions): Promise<number> {
   const programs = [...servers, "ip", "nft"] as const;
   await installPrograms([...programs]);
   for (const name of programs) needProgram(name);
-  const unshare = [...(process.getuid?.() === 0 ? [] : ["--map-root-user"]), ...ISOLATE];
-  const trial = spawnSync("unshare", [...unshare, "true"], { encoding: "utf8" });
-  if (trial.status !== 0)
-    throw new Error(
-      `Cannot create namespaces: ${trial.error?.message ?? trial.stderr.trim()}. Run as root on Linux, or allow user namespaces${traffic === null ? ", or use --simulate" : ""}`,
-    );
-  const command = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
-  const env = { ...process.env, [ISOLATED]: "1" };
-  // The kernel kills unshare when this process ends, for whatever reason.
-  const args = ["--pdeathsig", "KILL", "unshare", ...unshare, PREPARE, "sh", ...command];
-  return spawnSync("setpriv", args, { stdio: "inherit", env }).status ?? 2;
+  return rerunIsolated(traffic === null ? ", or use --simulate" : "");
 }

@@ -12,7 +12,9 @@ import { CHECKOUT, LAB_SCRIPT } from "./lab.js";
 import { TOOLS, downloadBaseSystem, installTools } from "./tools.js";
 
 const USAGE = `Usage: npm run drills -- [kubernetes|compose|systemd] [NAME...] [--keep] [--list]
+       npm run drills -- clients [NAME...] [--rounds 5] [--jobs 4] [--list]
   --keep  Leave the lab running. The next run reuses it, with new images
+  --jobs  The number of trials that run at the same time
   --list  Print the names of the drills`;
 const ENGINES = ["kubernetes", "compose", "systemd"];
 const IMAGES = join(CACHE, "lab-images");
@@ -30,6 +32,9 @@ try {
 }
 
 async function main(): Promise<void> {
+  const [first, ...rest] = process.argv.slice(2);
+  if (first === "clients" && !rest.includes("--help"))
+    process.exit(await (await import("../clients/drill.js")).runClientDrill(rest));
   const flag = { type: "boolean", default: false } as const;
   const { values, positionals } = parseArgs({
     allowPositionals: true,

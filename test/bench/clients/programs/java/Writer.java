@@ -27,7 +27,7 @@ class Writer {
       } catch (RuntimeException error) {
         System.out.println("-" + error.toString().lines().findFirst().orElse(""));
       }
-      Thread.sleep(5);
+      Thread.sleep(50);
     }
   }
 

@@ -6,8 +6,8 @@ import time
 from redis.sentinel import Sentinel
 
 addresses = [address.split(":") for address in os.environ["SENTINELS"].split(",")]
-sentinel = Sentinel([(host, int(port)) for host, port in addresses], socket_timeout=0.5)
-client = sentinel.master_for(os.environ["MASTER"], socket_timeout=0.5)
+sentinel = Sentinel([(host, int(port)) for host, port in addresses])
+client = sentinel.master_for(os.environ["MASTER"])
 number = 0
 while True:
     try:
@@ -16,4 +16,4 @@ while True:
     except Exception as error:
         print("-" + type(error).__name__ + ": " + str(error).split("\n")[0], flush=True)
     number += 1
-    time.sleep(0.005)
+    time.sleep(0.05)

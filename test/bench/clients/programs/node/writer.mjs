@@ -17,6 +17,6 @@ export async function write(set) {
     } catch (thrown) {
       process.stdout.write(`-${String(thrown).split("\n")[0]}\n`);
     }
-    await delay(5);
+    await delay(50);
   }
 }

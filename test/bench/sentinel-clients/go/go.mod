@@ -1,5 +1,0 @@
-module writer
-
-go 1.24
-
-require github.com/redis/go-redis/v9 v9.24.1
