@@ -8,6 +8,7 @@ import type { RedisPeerMethods } from "./api/peer-calls.js";
 import { coordinatorProber, leaseRelay, redisPeerMethods } from "./api/peer-calls.js";
 import { switchOverBeforeRemoval } from "./api/primary-removal.js";
 import { redisProblemHooks } from "./api/role-problems.js";
+import { watchFormerPrimaries } from "./failover/clients/former-primaries.js";
 import { BackupDispatcher } from "./failover/datasets/backups.js";
 import { FailoverManager } from "./failover/failover-manager.js";
 import { FenceRecorder } from "./failover/leases/fence-recorder.js";
@@ -45,6 +46,7 @@ export function coordinatorRedisHooks(core: CoordinatorCore, closers: Closers): 
     new FailoverManager({ ...shared, saveDataset, listenToSentinels, relayLease: leaseRelay(core) }),
   );
   closers.own(new FenceRecorder({ ...shared, clock: logClock }));
+  closers.add(watchFormerPrimaries({ ...shared, viewOf: (cluster) => failovers.confirmedViewOf(cluster) }));
   let stoppingWith: StoppingWith = async () => [];
   closers.add(servePlannedStops({ ...shared, failovers, stoppingWith: (node) => stoppingWith(node) }));
   const readiness = new Readiness({

@@ -219,6 +219,17 @@ longTest(
   },
 );
 
+test("a client that reaches the former primary after a switchover is disconnected once it writes", async (t) => {
+  const { promote, old } = await startSentinelCluster(t);
+  await promote();
+
+  const client = new Redis(old.port, "127.0.0.1", { retryStrategy: () => null }).on("error", () => undefined);
+  atEnd(t, () => client.disconnect());
+
+  await assert.rejects(client.set("key", "1"), /READONLY/);
+  await until(async () => /closed/.test(await client.set("key", "1").catch(String)), "it is disconnected");
+});
+
 async function startSentinelCluster(t: TestContext, options = "") {
   const old = await startRedis();
   const config = { replicaof: `127.0.0.1 ${old.port}` };

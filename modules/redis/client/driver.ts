@@ -240,10 +240,10 @@ export class RedisDriver {
     );
   }
 
-  /** Like `dropClients`, but spares clusterduck's own connections, such as a running backup, if it may list them. */
-  async dropApplicationClients(): Promise<void> {
+  /** Like `dropClients`, but spares clusterduck's own connections, such as a running backup. False if it may not list them. */
+  async dropApplicationClients(): Promise<boolean> {
     const list = await this.#send("CLIENT", "LIST", "TYPE", "normal").catch(() => null);
-    if (typeof list !== "string") return this.dropClients();
+    if (typeof list !== "string") return false;
     const filters = list
       .split("\n")
       .filter((line) => line.startsWith("id=") && !line.includes(` name=${CLIENT_NAME} `))
@@ -251,6 +251,7 @@ export class RedisDriver {
     await Promise.all(
       [...filters, ["TYPE", "pubsub"]].map((filter) => this.#send("CLIENT", "KILL", ...filter).catch(ignore)),
     );
+    return true;
   }
 
   /** Writes the role to the configuration file. Best effort: a server may have no file. */

@@ -27,7 +27,7 @@ import type { Journal } from "./journal.js";
 import { firstTerms } from "./leases/lease-terms.js";
 import type { Leases } from "./leases/leases.js";
 import { overwriteId } from "./datasets/overwrites.js";
-import { dropLateClients } from "./switchover/late-clients.js";
+import { dropLateClients } from "./clients/late-clients.js";
 import type { ClusterObserver } from "./observer.js";
 import { hasProcessExited, hasRestarted } from "./plan/primary-health.js";
 import { failedAttempt } from "./reports/problems.js";

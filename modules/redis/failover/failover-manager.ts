@@ -146,7 +146,7 @@ export class FailoverManager {
 
   /** What automatic failover would do if the primary failed now. Works in every mode, and changes nothing. */
   async assess(cluster: string): Promise<Assessment> {
-    const view = await this.#reconcilerOf(cluster).confirmedView();
+    const view = await this.confirmedViewOf(cluster);
     const addr = currentPrimary(this.#options.replica.state, cluster)?.node.addr;
     return assess(view, addr);
   }
@@ -160,6 +160,11 @@ export class FailoverManager {
   /** The leader's latest observations of a cluster. */
   async viewOf(cluster: string): Promise<ClusterView> {
     return this.#reconcilerOf(cluster).recentView();
+  }
+
+  /** Like `viewOf`, but causes no probes while the agents confirm it. Its figures may then be old. */
+  async confirmedViewOf(cluster: string): Promise<ClusterView> {
+    return this.#reconcilerOf(cluster).confirmedView();
   }
 
   /** Handles a lease request that another coordinator has passed on. */

@@ -1,0 +1,93 @@
+/**
+ * Clients that connect to a former primary after it has closed its connections, because a Sentinel port, DNS or a proxy
+ * was behind. Many of them look for the primary only when their connection closes.
+ */
+import type { Clock } from "../../../../common/async/clock.js";
+import { numericAddrOf } from "../../../../common/model/address.js";
+import type { NodeRef } from "../../../../common/model/node.js";
+import { TIMING } from "../../../../common/model/redis/failover-timing.js";
+import { parseStatus } from "../../../../common/redis/status.js";
+import type { ServerStatus } from "../../../../common/redis/status.js";
+import type { Replica } from "../../../../coordinator/replica/replica.js";
+import { failoverInProgress } from "../../../../coordinator/state/failover/failovers.js";
+import { clusterConfig } from "../../../../coordinator/state/state.js";
+import { RedisDriver } from "../../client/driver.js";
+import { anyServerAt } from "../view.js";
+import type { ClusterView } from "../view.js";
+
+export type StrayClientsOptions = {
+  readonly replica: Pick<Replica, "state">;
+  readonly viewOf: (cluster: string) => Promise<ClusterView>;
+  readonly clock: Clock;
+};
+
+/** `rejectedWrites` is always 0 before Redis 6.2. */
+export type StraySample = Pick<ServerStatus, "runId" | "role"> & { readonly rejectedWrites: number };
+
+/** A longer CLIENT LIST could exceed the size limit of a reply. */
+const LISTED_CLIENTS_MAX = 1_000;
+
+/** Has its own connection, so that it never delays the commands of a failover. Methods throw as the driver's do. */
+export class StrayClients {
+  readonly #node: NodeRef;
+  readonly #options: StrayClientsOptions;
+  readonly #driver: RedisDriver;
+  /** Where the leader last reached the server. DNS may not know a new pod yet. */
+  readonly #routes: Record<string, string> = {};
+  #clientCount = 0;
+  #isBackingUp = false;
+
+  constructor(node: NodeRef, options: StrayClientsOptions) {
+    const { replica, clock } = options;
+    this.#node = node;
+    this.#options = options;
+    this.#driver = new RedisDriver({
+      addr: node.addr,
+      // The password can change.
+      get checks() {
+        return clusterConfig(replica.state, node.cluster)?.checks ?? [];
+      },
+      clock,
+      routes: () => this.#routes,
+      timeoutMs: TIMING.commandMs,
+    });
+  }
+
+  /** Null while the server's clients must be left alone. */
+  async sample(): Promise<StraySample | null> {
+    const { cluster, addr } = this.#node;
+    const { replica, viewOf } = this.#options;
+    const { status: known, ip, attempts } = anyServerAt(await viewOf(cluster), addr) ?? {};
+    if (known == null) return null;
+    if (ip !== undefined) this.#routes[addr] = numericAddrOf({ addr, ip });
+    const info = await this.#driver.info();
+    const { runId, role } = parseStatus(info);
+    // Another application's server may have the pod's address by now.
+    if (runId !== known.runId) this.#driver.disconnect();
+    // Disconnecting could also interrupt the leader's commands of a failover.
+    if (
+      runId !== known.runId ||
+      role === "primary" ||
+      failoverInProgress(replica.state, cluster) !== undefined
+    )
+      return null;
+    this.#isBackingUp = attempts?.isBackingUp === true;
+    this.#clientCount = Number(info.get("connected_clients"));
+    return {
+      runId,
+      role,
+      rejectedWrites: Number(/\d+/.exec(info.get("errorstat_READONLY") ?? "")?.[0] ?? 0),
+    };
+  }
+
+  /** Call it right after a `sample` that was not null. Resolves to false if that would have ended a backup. */
+  async disconnect(): Promise<boolean> {
+    if (this.#clientCount <= LISTED_CLIENTS_MAX && (await this.#driver.dropApplicationClients())) return true;
+    if (!this.#isBackingUp) await this.#driver.dropClients();
+    return !this.#isBackingUp;
+  }
+
+  close(): void {
+    this.#driver.close();
+  }
+}
