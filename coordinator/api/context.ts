@@ -21,6 +21,7 @@ import type { Fleet } from "../fleet/fleet.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { MeasurementStore } from "../measurements/measurement-store.js";
 import type { MemberReadiness } from "../members/health/member-readiness.js";
+import type { ObservedProblem } from "../members/health/tier-health.js";
 import type { TierWatch } from "../members/health/tier-watch.js";
 import type { Replica } from "../replica/replica.js";
 import type { JoinTokenRecord } from "../state/access/model.js";
@@ -97,6 +98,8 @@ export type ApiModules = {
 /** What a running module adds to the core's methods. A `context` has only the clusters that the caller may see. */
 export type ApiHooks = {
   readonly problems?: (context: ControlContext) => readonly Problem[];
+  /** The problems that only this coordinator can see. */
+  readonly observedProblems?: () => readonly ObservedProblem[];
   /** Listed with the cluster's other problems. `nodes` are those without an override. */
   readonly clusterProblems?: (
     subject: {

@@ -125,7 +125,10 @@ class RedisHooks implements AgentHooks {
     ...(this.#sentinel && { primaries: this.#sentinel.primaries.stored }),
   });
 
-  readonly status = () => agentFenceStatus(this.#fenceLog.stored);
+  readonly status = () => ({
+    ...agentFenceStatus(this.#fenceLog.stored),
+    ...(this.#sentinel && { sentinelLimitReached: this.#sentinel.capacity.reachedLimit }),
+  });
 
   readonly #isFencing = (): boolean => this.#core.state().nodes.some(({ guard }) => guard !== undefined);
   /** A lease is not renewed while the agent restarts. */

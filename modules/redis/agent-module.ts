@@ -23,7 +23,7 @@ export const agentRedisModule: AgentModule = {
   defaults: { hello: { runsBackups: true }, status: { fences: [] } },
   commands: {
     add: addPreStopCommand,
-    describeStatus: async (status) => (await import("./agent/status.js")).describeAgentFences(status),
+    describeStatus: async (status) => (await import("./agent/status.js")).describeAgentRedis(status),
     setup: AGENT_REDIS_SETUP,
     prepareRemoval: async (context) => (await import("./host/removal.js")).prepareRedisRemoval(context),
   },

@@ -58,13 +58,12 @@ export function coordinatorRedisHooks(core: CoordinatorCore, closers: Closers): 
     logger: logger.child("readiness"),
   });
   closers.own(readiness);
+  const problemHooks = redisProblemHooks(failovers, readiness);
   return {
     ...sentinel,
-    ...redisProblemHooks(failovers, readiness),
-    connect: (link) => {
-      sentinel.connect(link);
-      return fleet.connect(link);
-    },
+    ...problemHooks,
+    problems: (context) => [problemHooks, sentinel].flatMap((hooks) => hooks.problems?.(context) ?? []),
+    connect: (link) => ({ ...sentinel.connect(link), ...fleet.connect(link) }),
     beforeRemoval: (request) => switchOverBeforeRemoval({ ...api, failovers }, request),
     methods: {
       ...failoverMethods(api, { failovers, readiness, fleet }),

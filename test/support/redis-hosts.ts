@@ -8,6 +8,7 @@ import { atEnd } from "./at-end.js";
 import { DATA_PARENT } from "./data-parent.js";
 import { needProgram } from "./needs.js";
 import { NO_NETWORK_FAULTS, createNetwork } from "./netns.js";
+import type { Network } from "./netns.js";
 import { ServiceHost } from "./service-host.js";
 import { until } from "./until.js";
 
@@ -21,6 +22,7 @@ export type RedisHosts = {
   readonly cutLink: (one: RedisHost, other: RedisHost) => Promise<void>;
   readonly hosts: readonly [RedisHost, RedisHost, RedisHost];
   readonly folder: string;
+  readonly network: Network;
   /** Drops the packets between this host and the others. The test process still reaches all of them. */
   readonly partition: (host: RedisHost) => Promise<void>;
   /** Like `partition`, but the host's firewall resets the connections. */
@@ -43,6 +45,7 @@ export async function startRedisHosts(context: CleanupContext): Promise<RedisHos
   return {
     hosts,
     folder,
+    network,
     partition: ({ name }) => {
       const others = names.filter((other) => other !== name);
       const cuts = others.flatMap((other) => [[other, name] as const, [name, other] as const]);

@@ -5,6 +5,7 @@ import { FENCE_CAUSE_TEXTS } from "../../../common/display/fence-text.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import { formatOutage } from "../../../common/text/duration.js";
 import { formatTable } from "../../../common/text/table.js";
+import { fullPortWarning } from "../sentinel/port/capacity.js";
 
 export type AgentFenceStatus = {
   /** The recent fences of local Redis primaries, oldest first. `since` is in ISO 8601. Absent from older agents. */
@@ -22,7 +23,16 @@ export function agentFenceStatus(stored: readonly StoredFence[]): AgentFenceStat
   };
 }
 
-export function describeAgentFences({ fences = [] }: AgentStatus & AgentFenceStatus): AgentStatusText {
+export function describeAgentRedis(
+  status: AgentStatus & AgentFenceStatus & { readonly sentinelLimitReached?: number },
+): AgentStatusText {
+  const fences = describeAgentFences(status);
+  if (!status.sentinelLimitReached) return fences;
+  const { message, hint } = fullPortWarning(status.sentinelLimitReached);
+  return { ...fences, details: [...(fences.details ?? []), `warning: ${message}`, `  ${hint}`] };
+}
+
+function describeAgentFences({ fences = [] }: AgentStatus & AgentFenceStatus): AgentStatusText {
   if (fences.length === 0) return {};
   const rows = fences
     .slice(-LISTED_FENCES_MAX)

@@ -1,6 +1,10 @@
 import type { HelloFields } from "../../../agent/identity.js";
 import type { AgentCore } from "../../../agent/module.js";
-import type { AgentInbound, AgentStreamHooks } from "../../../agent/stream/stream-hooks.js";
+import type {
+  AgentHeartbeatFields,
+  AgentInbound,
+  AgentStreamHooks,
+} from "../../../agent/stream/stream-hooks.js";
 import type { StreamSession } from "../../../agent/stream/stream-session.js";
 import type { JitteredBackoff } from "../../../common/async/backoff.js";
 import type { KeyedLane } from "../../../common/async/outbox.js";
@@ -72,6 +76,10 @@ export class AgentRedisStream implements AgentStreamHooks {
       return { message: { case: "fences", value: encodeFences(batch, core.clock.monotonicMs()) } };
     });
   }
+
+  readonly heartbeat = (): AgentHeartbeatFields => ({
+    sentinelLimitReached: this.#parts.sentinel?.capacity.reachedLimit ?? 0,
+  });
 
   readonly onInterval = (): void => this.sendFences();
 

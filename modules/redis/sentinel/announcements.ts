@@ -1,5 +1,5 @@
 import type { RespValue } from "./resp-value.js";
-import type { SentinelClient } from "./commands.js";
+import type { SentinelClient } from "./client-commands.js";
 import { clientEndpoint, instanceName, isDownForClients } from "./known-clusters.js";
 import type { Instance, SentinelEvent, MasterGroup } from "./known-clusters.js";
 import type { SentinelTier } from "./records.js";
@@ -25,7 +25,7 @@ export function announcementsOf(
   if (kind === "joined") return introduce(instance, cluster);
   const text = describe(instance, cluster);
   const sdown = { channel: kind === "down" ? "+sdown" : "-sdown", text };
-  if (instance !== cluster.primary) return [sdown];
+  if (instance !== cluster.primary || event.isLocal === true) return [sdown];
   return [
     sdown,
     kind === "down"

@@ -1,40 +1,26 @@
-/** Executes one client's commands: connection setup and Pub/Sub here, SENTINEL subcommands elsewhere. */
+/** Executes one client's commands: login and Pub/Sub here, subcommands elsewhere. */
 import { NULL_STRING, OK } from "./resp-value.js";
-import type { RespValue, RespVersion } from "./resp-value.js";
+import type { RespValue } from "./resp-value.js";
 import { runAdminCommand } from "./admin-commands.js";
 import type { SentinelOperations } from "./admin-commands.js";
+import { announcementsOf, messagesFor } from "./announcements.js";
+import { SENTINEL_NAME_MAX, isClientCommand, runClientCommand, setClientName } from "./client-commands.js";
+import type { SentinelClient } from "./client-commands.js";
+import { sentinelEventsOf } from "./known-clusters.js";
+import type { Reachability } from "./port/reachability.js";
 import type { SentinelAuth } from "./sentinel-auth.js";
 import { REDIS_VERSION, infoReply } from "./info.js";
 import type { ServerStats } from "./info.js";
 import { matchesGlob } from "../../../common/redis/glob.js";
 import { runQuery } from "./queries.js";
 import type { SentinelView } from "./records.js";
-import { isInteger, parseCommand } from "./syntax.js";
+import { describeCommands, isInteger, parseCommand, subcommandHelp } from "./syntax.js";
 import type { AdminCommandName, ParsedCommand } from "./syntax.js";
-
-/** The state of one connection. */
-export type SentinelClient = {
-  readonly id: number;
-  /** The peer's address. */
-  readonly from: string;
-  protocol: RespVersion;
-  /** Set by CLIENT SETNAME. */
-  name: string;
-  /** Set by CLIENT SETINFO LIB-NAME. */
-  library: string;
-  readonly channels: Set<string>;
-  /** Each pattern with the channels it matches, so that publishing needs no pattern matching. */
-  readonly patterns: Map<string, ReadonlySet<string>>;
-  isAuthenticated: boolean;
-  /** The client has sent INFO or a SENTINEL subcommand. */
-  hasQueried: boolean;
-  /** The connection closes after the next reply. */
-  isClosing: boolean;
-};
 
 export type SentinelContext = {
   readonly auth: SentinelAuth;
   readonly view: SentinelView;
+  readonly reachability: Pick<Reachability, "check">;
   readonly stats: ServerStats;
   /** Null on agents, which are read-only. */
   readonly operations: SentinelOperations | null;
@@ -43,8 +29,14 @@ export type SentinelContext = {
 /** The Pub/Sub channels on which events are published (announcements.ts). */
 const CHANNELS = ["+switch-master", "+slave", "+sdown", "-sdown", "+odown", "-odown"];
 const SUBSCRIPTIONS_MAX = 100;
-/** The maximum length of a channel, pattern or client name, in characters. */
-const NAME_MAX = 200;
+/** The queries that name servers, and whether the port checks those even while it has a quorum. */
+const IS_ROUTINELY_CHECKED: Partial<Record<ParsedCommand["name"], boolean>> = {
+  info: false,
+  "sentinel|get-master-addr-by-name": false,
+  "sentinel|masters": false,
+  "sentinel|master": true,
+  "sentinel|replicas": true,
+};
 
 /**
  * Executes one command and returns its replies. Validates in Redis's order: syntax, authentication, subscriber mode.
@@ -59,7 +51,8 @@ export async function handleCommand(
   const { name, sentAs, args } = command;
   if (!client.isAuthenticated && !/^(auth|hello|quit)$/.test(name))
     return [{ error: "NOAUTH Authentication required." }];
-  if (name === "subscribe" || name === "psubscribe") return subscribe(name, args, client);
+  if (name === "subscribe" || name === "psubscribe")
+    return [...subscribe(name, args, client), ...missedSwitch(client, context.view)];
   if (name === "unsubscribe" || name === "punsubscribe") return unsubscribe(name, args, client);
   if (isInSubscriberMode(client) && name !== "ping" && name !== "quit") {
     const allowed =
@@ -67,6 +60,11 @@ export async function handleCommand(
     return [{ error: `ERR Can't execute '${sentAs}': ${allowed}` }];
   }
   client.hasQueried ||= name === "info" || name.startsWith("sentinel|");
+  const isRoutine = IS_ROUTINELY_CHECKED[name];
+  if (isRoutine !== undefined)
+    await context.reachability.check(name === "info" ? undefined : args[0], isRoutine);
+  if (name === "sentinel|get-master-addr-by-name")
+    client.lookedUp = context.view.clusters.all.find((each) => each.name === args[0]);
   return [await execute(name, args, client, context)];
 }
 
@@ -77,6 +75,7 @@ function execute(
   context: SentinelContext,
 ): RespValue | Promise<RespValue> {
   const { auth, view, stats } = context;
+  if (isClientCommand(name)) return runClientCommand(name, args, client);
   switch (name) {
     case "ping":
       return isInSubscriberMode(client) ? ["pong", args[0] ?? ""] : (args[0] ?? { status: "PONG" });
@@ -84,14 +83,16 @@ function execute(
       return hello(args, client, auth);
     case "auth":
       return authCommand(args, client, auth);
-    case "client|id":
-      return client.id;
-    case "client|getname":
-      return client.name === "" ? NULL_STRING : client.name;
-    case "client|setname":
-      return setName(args[0] ?? "", client) ?? OK;
-    case "client|setinfo":
-      return setInfo(args, client);
+    case "acl|whoami":
+      return auth.username;
+    case "acl|help":
+    case "command|help":
+      return subcommandHelp(name.replace("|help", ""));
+    case "command|count":
+    case "command|docs":
+    case "command|info":
+    case "command|list":
+      return describeCommands(name, args);
     case "quit":
       client.isClosing = true;
       return OK;
@@ -106,7 +107,7 @@ function execute(
     case "sentinel|set":
       return runAdminIfAllowed(name, args, client, context);
     default:
-      return runQuery(name, args, view);
+      return runQuery(name, args, view, client.library);
   }
 }
 
@@ -140,7 +141,7 @@ async function hello(
     const length = /^auth$/i.test(option) ? 2 : /^setname$/i.test(option) ? 1 : 0;
     if (length === 0 || at + length >= options.length)
       return { error: `ERR Syntax error in HELLO option '${option}'` };
-    const refusal = length === 2 ? await logIn(client, auth, second, first) : setName(first, client);
+    const refusal = length === 2 ? await logIn(client, auth, second, first) : setClientName(first, client);
     if (refusal !== null) return refusal;
     at += length;
   }
@@ -191,25 +192,22 @@ async function logIn(
   return null;
 }
 
-/** Sets the client's name. Returns the error reply, or null on success. */
-function setName(name: string, client: SentinelClient): RespValue {
-  if (/[^!-~]/.test(name))
-    return { error: "ERR Client names cannot contain spaces, newlines or special characters." };
-  client.name = name.slice(0, NAME_MAX);
-  return null;
-}
-
-function setInfo([attribute = "", value = ""]: readonly string[], client: SentinelClient): RespValue {
-  if (!/^lib-(name|ver)$/i.test(attribute)) return { error: `ERR Unrecognized option '${attribute}'` };
-  if (/^lib-name$/i.test(attribute)) client.library = value.slice(0, NAME_MAX);
-  return OK;
+/** Jedis and rueidis ask for the primary, subscribe, and from then on follow only events. A failover can fall in between. */
+function missedSwitch(client: SentinelClient, view: SentinelView): readonly RespValue[] {
+  const { lookedUp } = client;
+  const current = view.clusters.all.find(({ name }) => name === lookedUp?.name);
+  const messages = (current === undefined ? [] : sentinelEventsOf(lookedUp, current))
+    .flatMap((event) => (event.kind === "switched" ? announcementsOf(event, view) : []))
+    .flatMap((announcement) => messagesFor(client, announcement));
+  client.lookedUp = undefined;
+  return messages;
 }
 
 function subscribe(kind: string, names: readonly string[], client: SentinelClient): readonly RespValue[] {
   const { channels, patterns } = client;
   if (
     countSubscriptions(client) + names.length > SUBSCRIPTIONS_MAX ||
-    names.some((name) => name.length > NAME_MAX)
+    names.some((name) => name.length > SENTINEL_NAME_MAX)
   ) {
     client.isClosing = true;
     return [

@@ -7,10 +7,12 @@ import type { TestContext } from "node:test";
 import { Redis } from "ioredis";
 
 import { systemClock } from "../../../common/async/clock.js";
+import { silentLogger } from "../../../common/logging/logger.js";
 import { atEnd } from "../../../test/support/at-end.js";
 import { startRedis } from "../../../test/support/redis-server.js";
 import { until } from "../../../test/support/until.js";
 import { KnownClusters } from "./known-clusters.js";
+import { PortCapacity } from "./port/capacity.js";
 import { startSentinel } from "./server.js";
 
 for (const how of ["is killed", "closes its client connections"]) {
@@ -90,6 +92,7 @@ async function start(t: TestContext, { configuredHost = "127.0.0.1" } = {}) {
     clusters,
     tier: () => ({ id: "c1", others: [], quorum: 1, usable: 1 }),
     operations: null,
+    capacity: new PortCapacity(1_024, systemClock, silentLogger),
     // A longer probe timeout keeps a loaded machine from mistaking a running server for a silent one.
     clock: {
       ...systemClock,

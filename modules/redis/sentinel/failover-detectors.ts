@@ -10,7 +10,7 @@
 import { connect } from "node:net";
 
 import type { Clock } from "../../../common/async/clock.js";
-import type { SentinelClient } from "./commands.js";
+import type { SentinelClient } from "./client-commands.js";
 import type { HostAndPort } from "./known-clusters.js";
 
 /** An old primary that neither replies nor refuses within this time is silent. */

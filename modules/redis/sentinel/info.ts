@@ -1,5 +1,5 @@
 /** The reply to INFO. Fields that describe Redis's own build, keyspace or event loop are left out. */
-import { clientEndpoint, instanceName, isDownForClients } from "./known-clusters.js";
+import { clientEndpoint, instanceName, isDownForClients, isObjectivelyDown } from "./known-clusters.js";
 import { runIdOf } from "./records.js";
 import type { SentinelView } from "./records.js";
 
@@ -13,6 +13,7 @@ export type ServerStats = {
   readonly clientsMax: number;
   readonly connectionsTotal: number;
   readonly commandsTotal: number;
+  readonly refusedTotal: number;
 };
 
 const SECONDS_PER_DAY = 86_400;
@@ -37,7 +38,8 @@ function sectionsOf(
   const cpu = process.cpuUsage();
   const primaries = clusters.all.map((cluster, at): [string, string] => {
     const { name, primary, replicas } = cluster;
-    const state = `status=${isDownForClients(primary) ? "odown" : "ok"},address=${instanceName(clientEndpoint(primary, cluster))}`;
+    const status = isObjectivelyDown(primary) ? "odown" : isDownForClients(primary) ? "sdown" : "ok";
+    const state = `status=${status},address=${instanceName(clientEndpoint(primary, cluster))}`;
     return [`master${at}`, `name=${name},${state},slaves=${replicas.length},sentinels=${others.length + 1}`];
   });
   return {
@@ -55,6 +57,7 @@ function sectionsOf(
     Stats: {
       total_connections_received: stats.connectionsTotal,
       total_commands_processed: stats.commandsTotal,
+      rejected_connections: stats.refusedTotal,
     },
     CPU: { used_cpu_sys: (cpu.system / 1e6).toFixed(6), used_cpu_user: (cpu.user / 1e6).toFixed(6) },
     Sentinel: {

@@ -16,10 +16,14 @@ export type Instance = HostAndPort & {
   readonly isForeign?: true;
   /** It is fenced. Clients see it as down, although it may respond. */
   readonly isFenced?: true;
+  readonly localFault?: LocalFault;
   /** Absent until an `info` health check has reached the server. */
   readonly info?: ServerInfo;
   readonly progress?: Progress;
 };
+
+/** What the replying port has seen itself. Only `unreachable` makes the server count as down. `sinceMs` is monotonic. */
+export type LocalFault = { readonly kind: "exited" | "unreachable"; readonly sinceMs: number };
 
 /** The part of a server's INFO that rarely changes. */
 export type ServerInfo = {
@@ -66,6 +70,8 @@ export type SentinelEvent =
       readonly kind: "down" | "up" | "joined";
       readonly instance: Instance;
       readonly cluster: MasterGroup;
+      /** It is a `LocalFault`, and not the decision of a quorum. */
+      readonly isLocal?: true;
     };
 
 /** When this process first saw an instance's current state and role, on its monotonic clock. */
@@ -122,7 +128,7 @@ export class KnownClusters {
     const isSameList =
       before.length === this.#all.length && before.every(({ name }, at) => name === this.#all[at]?.name);
     if (changed.length > 0 || !isSameList)
-      this.#listeners.notify(changed.flatMap((each) => eventsOf(byName.get(each.name), each)));
+      this.#listeners.notify(changed.flatMap((each) => sentinelEventsOf(byName.get(each.name), each)));
   }
 
   #track(cluster: MasterGroup, last: ReadonlyMap<string, TrackedInstance> | undefined): MasterGroup {
@@ -136,7 +142,11 @@ export class KnownClusters {
   }
 }
 
-export function isDownForClients({ isDown, isFenced }: Instance): boolean {
+export function isDownForClients(instance: Instance): boolean {
+  return isObjectivelyDown(instance) || instance.localFault?.kind === "unreachable";
+}
+
+export function isObjectivelyDown({ isDown, isFenced }: Instance): boolean {
   return isDown || isFenced === true;
 }
 
@@ -161,7 +171,7 @@ function isSameGroup(last: MasterGroup | undefined, current: MasterGroup): boole
   );
 }
 
-function mapInstances(cluster: MasterGroup, map: (instance: Instance) => Instance): MasterGroup {
+export function mapInstances(cluster: MasterGroup, map: (instance: Instance) => Instance): MasterGroup {
   return { ...cluster, primary: map(cluster.primary), replicas: cluster.replicas.map(map) };
 }
 
@@ -177,7 +187,10 @@ function track(last: TrackedInstance | undefined, reported: Instance, nowMs: num
   };
 }
 
-function eventsOf(last: MasterGroup | undefined, current: MasterGroup): readonly SentinelEvent[] {
+export function sentinelEventsOf(
+  last: MasterGroup | undefined,
+  current: MasterGroup,
+): readonly SentinelEvent[] {
   if (last === undefined) return [];
   if (instanceName(last.primary) !== instanceName(current.primary))
     return [{ kind: "switched", from: last, to: current }];

@@ -8,22 +8,24 @@ import type { MasterGroup } from "./known-clusters.js";
 import { matchesGlob } from "../../../common/redis/glob.js";
 import { masterRecord, replicaRecords, runIdOf, sentinelRecords } from "./records.js";
 import type { SentinelView } from "./records.js";
-import { isInteger, sentinelHelp } from "./syntax.js";
+import { isInteger, subcommandHelp } from "./syntax.js";
 import type { AdminCommandName, CommandName } from "./syntax.js";
 
 type QueryName = Exclude<Extract<CommandName, `sentinel|${string}`>, AdminCommandName>;
 
 export const NO_SUCH_MASTER: RespValue = { error: "ERR No such master with that name" };
 
-export function runQuery(name: QueryName, args: readonly string[], view: SentinelView): RespValue {
+/** @param library The name that the client has sent with CLIENT SETINFO. */
+export function runQuery(
+  name: QueryName,
+  args: readonly string[],
+  view: SentinelView,
+  library = "",
+): RespValue {
   const cluster = view.clusters.all.find((each) => each.name === args[0]);
   switch (name) {
     case "sentinel|get-master-addr-by-name":
-      // This reply has no flags, so clients would write to whatever responds at the address. Without an
-      // address they try the next Sentinel, which may know the successor of a fenced primary.
-      return cluster === undefined || cluster.primary.isForeign === true || cluster.primary.isFenced === true
-        ? null
-        : primaryAddress(cluster);
+      return cluster === undefined ? null : primaryAddress(cluster, library);
     case "sentinel|masters":
       return view.clusters.all.map((each) => masterRecord(each, view));
     case "sentinel|master":
@@ -46,11 +48,18 @@ export function runQuery(name: QueryName, args: readonly string[], view: Sentine
       // The configuration is on disk as soon as it is committed.
       return OK;
     case "sentinel|help":
-      return sentinelHelp();
+      return subcommandHelp("sentinel");
   }
 }
 
-function primaryAddress(cluster: MasterGroup): RespValue {
+/**
+ * This reply has no flags, so clients would write to whatever responds at the address. Without an address they try the
+ * next Sentinel, which may know the successor. Lettuce does not, so it gets a primary that may still work.
+ */
+function primaryAddress(cluster: MasterGroup, library: string): RespValue {
+  const { isForeign, isFenced, localFault } = cluster.primary;
+  if (isForeign || isFenced || (localFault?.kind === "unreachable" && !/^lettuce/i.test(library)))
+    return null;
   const { host, port } = clientEndpoint(cluster.primary, cluster);
   return [host, String(port)];
 }

@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 
 import { isLoopbackHost } from "../../../common/net/loopback.js";
-import { clientEndpoint, instanceName, isDownForClients } from "./known-clusters.js";
+import { clientEndpoint, instanceName, isDownForClients, isObjectivelyDown } from "./known-clusters.js";
 import type { HostAndPort, Instance, KnownClusters, MasterGroup } from "./known-clusters.js";
 import { mapValues } from "../../../common/map-values.js";
 
@@ -130,7 +130,7 @@ function serverFields(instance: Instance, cluster: MasterGroup, { clusters, nowM
     ...LINK,
     ...(isPrimary && cluster.failover !== undefined ? { "failover-state": "wait_promotion" } : {}),
     ...pingFields(replyAgeMs, downMs),
-    ...(isPrimary && downMs !== null ? { "o-down-time": downMs } : {}),
+    ...(isPrimary && isObjectivelyDown(instance) && downMs !== null ? { "o-down-time": downMs } : {}),
     "down-after-milliseconds": cluster.downAfterMs,
     "info-refresh": progress === undefined ? 0 : replyAgeMs,
     "role-reported": (info?.isPrimary ?? isPrimary) ? "master" : "slave",
@@ -152,11 +152,10 @@ function flagsOf(instance: Instance, { primary, failover }: MasterGroup): string
   const isPrimary = instance === primary;
   const flags = {
     s_down: isDown,
-    // A node is down only by decision of a quorum, so a primary is never `s_down` alone.
-    o_down: isDown && isPrimary,
+    o_down: isPrimary && isObjectivelyDown(instance),
     master: isPrimary,
     slave: !isPrimary,
-    disconnected: isDown && instance.isSilent !== true,
+    disconnected: (isDown && instance.isSilent !== true) || instance.localFault !== undefined,
     failover_in_progress: isPrimary && failover !== undefined,
     promoted: failover?.to === instanceName(instance),
     force_failover: isPrimary && failover?.isPlanned === true,

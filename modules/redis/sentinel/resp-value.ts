@@ -10,6 +10,8 @@ export type RespValue =
   | readonly RespValue[]
   /** A map in RESP3, a flat array in RESP2. */
   | { readonly record: Readonly<Record<string, RespValue>> }
+  /** A set in RESP3, an array in RESP2. */
+  | { readonly set: readonly RespValue[] }
   /** A Pub/Sub message: a push in RESP3, an array in RESP2. */
   | { readonly push: readonly RespValue[] };
 
@@ -27,6 +29,7 @@ export function encodeResp(value: RespValue, protocol: RespVersion): string {
   if ("isNullString" in value) return protocol === 3 ? "_\r\n" : "$-1\r\n";
   if ("status" in value) return `+${value.status}\r\n`;
   if ("error" in value) return `-${value.error.replaceAll(/[\r\n]/g, " ")}\r\n`;
+  if ("set" in value) return encodeList(protocol === 3 ? "~" : "*", value.set, protocol);
   if ("push" in value) return encodeList(protocol === 3 ? ">" : "*", value.push, protocol);
   const entries = Object.entries(value.record);
   if (protocol === 2) return encodeList("*", entries.flat(), protocol);

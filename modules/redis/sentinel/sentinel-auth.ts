@@ -7,12 +7,14 @@ const DEFAULT_USER = "default";
 
 /** Checks the passwords of Sentinel clients. Without a password file, no authentication is required. */
 export class SentinelAuth {
-  readonly #username: string;
+  readonly username: string;
   readonly #file: string | null;
   #passwords: readonly string[] = [];
+  /** Concurrent logins share one read, because each takes a file descriptor. */
+  #reloading: Promise<unknown> | null = null;
 
   private constructor({ username, passwordFile }: SentinelConfig) {
-    this.#username = username ?? DEFAULT_USER;
+    this.username = username ?? DEFAULT_USER;
     this.#file = passwordFile;
   }
 
@@ -30,10 +32,12 @@ export class SentinelAuth {
   /** Checks the credentials. Rereads the password file each time, so that passwords change without a restart. */
   async verify(password: string, username = DEFAULT_USER): Promise<boolean> {
     // As in Redis, a `nopass` user accepts any password.
-    if (this.isDisabled) return username === this.#username;
-    await this.#loadPasswords().catch(() => undefined);
+    if (this.isDisabled) return username === this.username;
+    await (this.#reloading ??= this.#loadPasswords()
+      .catch(() => undefined)
+      .finally(() => (this.#reloading = null)));
     const isValid = this.#passwords.filter((each) => isSameSecret(each, password)).length > 0;
-    return isValid && username === this.#username;
+    return isValid && username === this.username;
   }
 
   async #loadPasswords(): Promise<void> {

@@ -4,16 +4,18 @@ import type { Socket } from "node:net";
 import type { Clock } from "../../../common/async/clock.js";
 import type { SentinelConfig } from "../../../common/config/schema/modules/sentinel.js";
 import { causedBy } from "../../../common/errors.js";
-import { limitConnections } from "../../../common/net/connection-limit.js";
 import { peerIpOf } from "../../../common/net/dual-stack.js";
-import { isLoopbackHost } from "../../../common/net/loopback.js";
 import { closeServer, listenOnPort } from "../../../common/net/server-lifecycle.js";
 import { announcementsOf, messagesFor } from "./announcements.js";
 import { encodeResp } from "./resp-value.js";
 import type { RespValue } from "./resp-value.js";
 import type { SentinelOperations } from "./admin-commands.js";
 import { handleCommand } from "./commands.js";
-import type { SentinelClient } from "./commands.js";
+import { newSentinelClient } from "./client-commands.js";
+import type { SentinelClient } from "./client-commands.js";
+import type { PortCapacity } from "./port/capacity.js";
+import { dropWhenVanished } from "./port/keep-alive.js";
+import { Reachability } from "./port/reachability.js";
 import { SentinelAuth } from "./sentinel-auth.js";
 import { isFailoverDetector, waitForReconnects } from "./failover-detectors.js";
 import { clientEndpoint } from "./known-clusters.js";
@@ -29,12 +31,14 @@ export type SentinelOptions = {
   readonly tier: () => SentinelTier;
   /** Executes the admin commands. Null makes the server read-only. */
   readonly operations: SentinelOperations | null;
+  readonly capacity: PortCapacity;
   readonly clock: Clock;
 };
 
 export type SentinelServer = { readonly port: number; close(): Promise<void> };
 
-const CONNECTIONS_MAX = 2_000;
+/** Connections beyond the limit that get an error reply. More are closed without one. */
+const REFUSING_MAX = 32;
 /** A client that leaves more output than this unread is disconnected. */
 const UNREAD_BYTES_MAX = 1024 * 1024;
 
@@ -43,7 +47,7 @@ const UNREAD_BYTES_MAX = 1024 * 1024;
  * @throws ClusterduckError LISTEN_FAILED, or an error about the password file or the certificate.
  */
 export async function startSentinel(options: SentinelOptions): Promise<SentinelServer> {
-  const { config, clusters, operations, clock } = options;
+  const { config, clusters, operations, capacity, clock } = options;
   // After a mass failure, hundreds of clients ask at once.
   const tier = memoizeForTurn(options.tier);
   const { listen } = config;
@@ -63,36 +67,40 @@ export async function startSentinel(options: SentinelOptions): Promise<SentinelS
     else if (client.isClosing) socket.end();
   };
   const serve = (socket: Socket): void => {
-    const client: SentinelClient = {
-      id: ++lastId,
-      from: `${peerIpOf(socket)}:${socket.remotePort ?? ""}`,
-      protocol: 2,
-      name: "",
-      library: "",
-      channels: new Set(),
-      patterns: new Map(),
-      isAuthenticated: auth.isDisabled,
-      hasQueried: false,
-      isClosing: false,
-    };
+    socket.on("error", () => undefined);
+    if (clients.size >= capacity.clientsMax) {
+      socket.resume().end("-ERR max number of clients reached\r\n", () => socket.destroy());
+      return capacity.onRefusal();
+    }
+    const from = `${peerIpOf(socket)}:${socket.remotePort ?? ""}`;
+    const client = newSentinelClient({ id: ++lastId, from, isAuthenticated: auth.isDisabled });
     clients.set(socket, client);
-    socket.setNoDelay(true);
-    socket.on("error", () => undefined).once("close", () => clients.delete(socket));
+    socket.setNoDelay(true).once("close", () => clients.delete(socket));
+    dropWhenVanished(socket, clock);
     const read = createRequestReader();
     const onData = async (bytes: Buffer): Promise<void> => {
       const { commands, problem } = read(bytes);
       for (const command of commands) {
         if (client.isClosing || socket.destroyed) return;
-        const view = { ...tier(), clusters, nowMs: clock.monotonicMs() };
+        const view = {
+          ...tier(),
+          clusters: reachability,
+          get nowMs() {
+            return clock.monotonicMs();
+          },
+        };
         const stats = {
           port: socket.localPort ?? listen.port,
           uptimeMs: view.nowMs - startedAtMs,
           clients: clients.size,
-          clientsMax: CONNECTIONS_MAX,
+          clientsMax: capacity.clientsMax,
+          refusedTotal: capacity.refusedTotal,
           connectionsTotal: lastId,
           commandsTotal: commandsTotal++,
         };
-        send(socket, client, await handleCommand(command, client, { auth, view, stats, operations }));
+        const replies = await handleCommand(command, client, { auth, view, reachability, stats, operations });
+        if (client.mutedCommands > 0 && !client.isClosing) client.mutedCommands -= 1;
+        else send(socket, client, replies);
       }
       if (problem === null) return;
       client.isClosing = true;
@@ -109,8 +117,13 @@ export async function startSentinel(options: SentinelOptions): Promise<SentinelS
   };
 
   const publish = (event: SentinelEvent, receivers: readonly (readonly [Socket, SentinelClient])[]): void => {
-    for (const announcement of announcementsOf(event, tier()))
-      for (const [socket, client] of receivers) send(socket, client, messagesFor(client, announcement));
+    const announcements = announcementsOf(event, tier());
+    for (const [socket, client] of receivers)
+      send(
+        socket,
+        client,
+        announcements.flatMap((each) => messagesFor(client, each)),
+      );
   };
   const announce = (event: SentinelEvent): void => {
     const all = [...clients];
@@ -123,11 +136,20 @@ export async function startSentinel(options: SentinelOptions): Promise<SentinelS
       publish(event, stillConnected);
     });
   };
+  const hasQuorum = (): boolean => tier().usable >= tier().quorum;
+  const reachability = new Reachability({
+    clusters,
+    hasQuorum,
+    hasOwnChecks: operations !== null,
+    announce,
+    clock,
+  });
   const unsubscribe = clusters.onChange((events) => events.forEach(announce));
   const { server, stop } = await createListener(config.tls, clock, serve);
-  const isLoopback = isLoopbackHost(listen.host);
-  limitConnections(server, { connectionsMax: CONNECTIONS_MAX, isLoopback });
-  const address = { host: listen.host, port: listen.port };
+  // There is no limit per address, because a whole fleet can be behind one NAT.
+  server.on("drop", capacity.onRefusal).maxConnections = capacity.clientsMax + REFUSING_MAX;
+  // The backlog is large, because all clients connect at the same time after a failover.
+  const address = { host: listen.host, port: listen.port, backlog: capacity.clientsMax };
   const port = await listenOnPort(server, address).catch((cause: unknown) => {
     const action = `Cannot listen for Sentinel clients on ${listen.host}:${listen.port}`;
     throw causedBy(cause, "LISTEN_FAILED", action);
@@ -138,6 +160,7 @@ export async function startSentinel(options: SentinelOptions): Promise<SentinelS
     port,
     close: async () => {
       unsubscribe();
+      reachability.close();
       closing.abort();
       stop();
       await closeServer(server, clients.keys());

@@ -1,4 +1,5 @@
 /** The commands that are served, and Redis's errors for unknown names and wrong argument counts. */
+import { NULL_STRING } from "./resp-value.js";
 import type { RespValue } from "./resp-value.js";
 
 type Arity = readonly [min: number, max: number];
@@ -6,11 +7,26 @@ const ANY = Infinity;
 
 /** The number of arguments after the name. Subcommands are spelled as in Redis's errors. */
 const ARITIES = {
+  "acl|help": [0, 0],
+  "acl|whoami": [0, 0],
   auth: [1, ANY],
+  "client|caching": [1, 1],
   "client|getname": [0, 0],
+  "client|getredir": [0, 0],
+  "client|help": [0, 0],
   "client|id": [0, 0],
+  "client|info": [0, 0],
+  "client|no-evict": [1, 1],
+  "client|reply": [1, 1],
   "client|setinfo": [2, 2],
   "client|setname": [1, 1],
+  "client|tracking": [1, ANY],
+  "client|trackinginfo": [0, 0],
+  "command|count": [0, 0],
+  "command|docs": [0, ANY],
+  "command|help": [0, 0],
+  "command|info": [0, ANY],
+  "command|list": [0, 0],
   hello: [0, ANY],
   info: [0, ANY],
   ping: [0, 1],
@@ -65,8 +81,8 @@ const QUOTED_MAX = 128;
 export function parseCommand([first = "", ...rest]: readonly string[]):
   | ParsedCommand
   | { readonly error: string } {
-  const container = /^(sentinel|client)$/i.test(first) ? first.toLowerCase() : null;
-  const [subcommand, ...subcommandArgs] = rest;
+  const container = /^(acl|client|command|sentinel)$/i.test(first) ? first.toLowerCase() : null;
+  const [subcommand = container === "command" ? "info" : undefined, ...subcommandArgs] = rest;
   if (container !== null && subcommand === undefined) return wrongArity(container);
   const sentAs = (container === null ? first : `${container}|${subcommand}`).toLowerCase();
   const name = ALIASES.get(sentAs) ?? sentAs;
@@ -80,11 +96,28 @@ export function parseCommand([first = "", ...rest]: readonly string[]):
   return args.length < min || args.length > max ? wrongArity(sentAs) : { name, sentAs, args };
 }
 
-export function sentinelHelp(): RespValue {
+/** The reply to COMMAND, with which some clients and shells start. It has names and arities, as no command takes a key. */
+export function describeCommands(name: CommandName, args: readonly string[]): RespValue {
+  const served = [...new Set(Object.keys(ARITIES).map((each) => each.replace(/\|.*/, "")))];
+  if (name === "command|count") return served.length;
+  if (name === "command|list") return served;
+  const wanted = args.length === 0 ? served : args.map((each) => each.toLowerCase());
+  if (name === "command|docs") {
+    const docs = wanted.filter((each) => served.includes(each));
+    return { record: Object.fromEntries(docs.map((each) => [each, { record: { group: "sentinel" } }])) };
+  }
+  return wanted.map((each) => {
+    const [min, max]: Arity = isCommandName(each) ? ARITIES[each] : [each === "command" ? 0 : 1, ANY];
+    const arity = min === max ? min + 1 : -(min + 1);
+    return served.includes(each) ? [each, arity, [], 0, 0, 0, [], [], [], []] : NULL_STRING;
+  });
+}
+
+export function subcommandHelp(container: string): RespValue {
   const subcommands = [...Object.keys(ARITIES), ...ALIASES.keys()]
-    .filter((name) => name.startsWith("sentinel|"))
-    .map((name) => name.slice("sentinel|".length).toUpperCase());
-  const title = "SENTINEL <subcommand> [<arg> ...]. clusterduck serves these subcommands:";
+    .filter((name) => name.startsWith(`${container}|`))
+    .map((name) => name.slice(container.length + 1).toUpperCase());
+  const title = `${container.toUpperCase()} <subcommand> [<arg> ...]. clusterduck serves these subcommands:`;
   return [title, ...subcommands.sort()].map((status) => ({ status }));
 }
 

@@ -59,6 +59,7 @@ export function observedProblemsOf(context: ControlContext): ObservedProblem[] {
     ...refusedPeerProblems(context),
     ...overloadProblems(`coordinator ${context.coordinatorId}`, context.schedule.selfDoubt()),
     ...ownCertificateProblems(context),
+    ...context.modules.running.flatMap((module) => module.observedProblems?.() ?? []),
   ];
 }
 

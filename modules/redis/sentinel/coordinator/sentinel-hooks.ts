@@ -1,21 +1,23 @@
 import { create } from "@bufbuild/protobuf";
 import type { Closers } from "../../../../common/async/closers.js";
+import { openFilesMax } from "../../../../common/net/connection-limit.js";
 import { localAddresses } from "../../../../common/net/host-identity.js";
 import { isLoopbackHost } from "../../../../common/net/loopback.js";
 import { auditCallerOf } from "../../../../coordinator/api/access/audit-notes.js";
-import type { AgentLink } from "../../../../coordinator/fleet/agent-link.js";
 import { mayAccessCluster } from "../../../../coordinator/fleet/declaration-rules.js";
 import { AgentTopic } from "../../../../coordinator/fleet/topic.js";
 import { advertisedAddress } from "../../../../coordinator/members/addresses.js";
+import type { ObservedProblem } from "../../../../coordinator/members/health/tier-health.js";
 import type { ControlAccess, CoordinatorCore, CoordinatorHooks } from "../../../../coordinator/module.js";
 import { PrimariesSchema } from "../../../../proto/gen/clusterduck/v1/agent_pb.js";
+import { PortCapacity, fullPortWarning } from "../port/capacity.js";
 import { sentinelOperations } from "./operations.js";
 import { RedisClusters, primariesSource } from "./redis-clusters.js";
 import { sentinelTierOf } from "./sentinel-peers.js";
 
-type SentinelHooks = Pick<CoordinatorHooks, "onVoted" | "serve"> & {
-  readonly connect: (link: AgentLink) => void;
-};
+type SentinelHooks = Required<
+  Pick<CoordinatorHooks, "onVoted" | "serve" | "connect" | "problems" | "observedProblems">
+>;
 
 /** Serves Sentinel clients on this coordinator, and sends the primaries to the agents that serve them. */
 export function sentinelCoordinatorHooks(core: CoordinatorCore, closers: Closers): SentinelHooks {
@@ -23,14 +25,23 @@ export function sentinelCoordinatorHooks(core: CoordinatorCore, closers: Closers
   const clusters = closers.own(new RedisClusters(core));
   const source = primariesSource({ ...core, clusters });
   const topic = closers.own(new AgentTopic(clock, source.onChange));
+  const capacity = new PortCapacity(openFilesMax(), clock, core.logger);
+  const reachedLimits = new WeakMap<object, number>();
   return {
+    problems: ({ fleet }) =>
+      fleet
+        .sessions()
+        .flatMap(({ id, isConnected, process }) =>
+          isConnected ? fullPortProblems(`agent ${id}`, reachedLimits.get(process)) : [],
+        ),
+    observedProblems: () => fullPortProblems(`coordinator ${core.config.id}`, capacity.reachedLimit),
     onVoted: (nodes) => clusters.refresh(nodes),
     serve: async (access, listeners) => {
-      identity.sentinelAddress = await serveSentinel(core, clusters, access, listeners);
+      identity.sentinelAddress = await serveSentinel(core, { clusters, capacity }, access, listeners);
     },
     connect: (link) => {
       link.facts.servesSentinel = link.hello.answersSentinel;
-      if (!link.hello.answersSentinel) return;
+      if (!link.hello.answersSentinel) return {};
       const send = link.lanes.addFlag("primaries", () => {
         // Without a leader, the primaries may be stale.
         if (log.leadership().leaderId === null) return null;
@@ -40,14 +51,21 @@ export function sentinelCoordinatorHooks(core: CoordinatorCore, closers: Closers
       });
       topic.subscribe(link, send);
       send();
+      return {
+        heartbeat: ({ sentinelLimitReached }) => void reachedLimits.set(link.process, sentinelLimitReached),
+      };
     },
   };
+}
+
+function fullPortProblems(subject: string, reachedLimit = 0): readonly ObservedProblem[] {
+  return reachedLimit === 0 ? [] : [{ severity: "warning", subject, ...fullPortWarning(reachedLimit) }];
 }
 
 /** Starts the Sentinel server. Returns its advertised address, or "" if it is off. */
 async function serveSentinel(
   core: CoordinatorCore,
-  clusters: RedisClusters,
+  { clusters, capacity }: { readonly clusters: RedisClusters; readonly capacity: PortCapacity },
   { control, notes }: ControlAccess,
   closers: Closers,
 ): Promise<string> {
@@ -58,6 +76,7 @@ async function serveSentinel(
   const server = await startSentinel({
     config,
     clusters: clusters.known,
+    capacity,
     clock,
     tier: () => sentinelTierOf({ self: identity.self(), state: replica.state, log, watch }),
     operations: sentinelOperations({

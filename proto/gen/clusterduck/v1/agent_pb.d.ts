@@ -963,6 +963,13 @@ export declare type Heartbeat = Message<"clusterduck.v1.Heartbeat"> & {
    * @generated from field: clusterduck.v1.FileTrouble file_pending = 13;
    */
   filePending?: FileTrouble | undefined;
+
+  /**
+   * The connection limit of the agent's Sentinel port if it has refused a client recently, and otherwise 0.
+   *
+   * @generated from field: uint32 sentinel_limit_reached = 14;
+   */
+  sentinelLimitReached: number;
 };
 
 /**
