@@ -2,6 +2,7 @@ import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { TransportError } from "../../common/grpc/transport-error.js";
 import type { TransportReason } from "../../common/grpc/transport-error.js";
+import { waitingCoordinatorError } from "../../common/net/waiting-note.js";
 
 const REASON_TEXTS: Readonly<Partial<Record<TransportReason, string>>> = {
   refused: "connection refused",
@@ -46,6 +47,10 @@ export function explainUnreachable(thrown: unknown, attempts: ConnectionAttempts
       cause: thrown,
       hint: "run duckctl as the coordinator's user (sudo duckctl …), or set its `control_group` to one of your groups",
     });
+  const [waiting] = thrown.isSent
+    ? []
+    : attempts.servers.flatMap((each) => waitingCoordinatorError(each) ?? []);
+  if (waiting !== undefined) return waiting;
   // A request that was sent to one server was not tried at the others.
   const message = thrown.isSent ? cannotReach(server, reasonOf(thrown)) : allFailedText(thrown, attempts);
   return new ClusterduckError("UNREACHABLE", message, {

@@ -51,12 +51,21 @@ export function ensurePrivateFolder(): string {
 /** The control socket for a loopback address, or null if there is none that this user can open. */
 export function findControlSocket(address: Address): string | null {
   if (address.kind === "unix" || process.platform === "win32" || !isLoopbackHost(address.host)) return null;
-  const own = userFolder();
   const names = socketNames(address);
   const pathsIn = (folder: string): readonly string[] => names.map((name) => join(folder, name));
   const isUsable = (path: string): boolean => mayOpen(path) && isListening(path) && !isOfOtherNamespace(path);
-  const preferred = [...(isPrivate(own) ? [own] : []), SYSTEM_FOLDER].flatMap(pathsIn).find(isUsable);
+  const preferred = trustedSocketPaths(address).find(isUsable);
   return preferred ?? otherUsersFolders(address.port, names).flatMap(pathsIn).find(isUsable) ?? null;
+}
+
+/** The paths that a port's socket can have in this user's directory and in the system's. */
+export function trustedSocketPaths(listen: {
+  readonly host: string;
+  readonly port: number;
+}): readonly string[] {
+  const own = userFolder();
+  const folders = [...(isPrivate(own) ? [own] : []), SYSTEM_FOLDER];
+  return folders.flatMap((folder) => socketNames(listen).map((name) => join(folder, name)));
 }
 
 /**

@@ -27,6 +27,8 @@ import { TierWatch } from "../members/health/tier-watch.js";
 import type { Closers } from "../../common/async/closers.js";
 import { leaderClock, steadyClock } from "./leader-clock.js";
 import type { CoordinatorOptions } from "./options.js";
+import { parseAddress } from "../../common/model/address.js";
+import { writeWaitingNote } from "../../common/net/waiting-note.js";
 
 /** What the rest of a coordinator depends on: credentials, the log, the replicated state and the clock. */
 export type OpenedState = {
@@ -73,15 +75,7 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
       if (listen !== null) await assertCanListen(listen);
   }
   await recoverIfRequested(config, forTier);
-  const { log, tier: membership } = await openLog({
-    ...options,
-    config,
-    tls,
-    passphrase,
-    version: VERSION,
-    signal: options.signal ?? new AbortController().signal,
-    onWaiting: options.onWaiting ?? (() => undefined),
-  });
+  const { log, tier: membership } = await openLogWithNote(options, { tls, passphrase });
   closers.add(async ({ hasStarted }) => {
     if (!hasStarted) await log.withdraw?.();
     await log.close();
@@ -125,6 +119,29 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
     parseConfig: (yaml) =>
       parseConfigAsync(yaml, join(dirname(options.source?.path ?? ""), "configuration"), options.env),
   };
+}
+
+/** Opens the log. While that waits, a note explains it to the status commands. */
+async function openLogWithNote(
+  options: CoordinatorOptions,
+  credentials: Pick<OpenedState, "tls" | "passphrase">,
+): Promise<OpenedLog> {
+  const { coordinator: config } = options.file.config;
+  const advertised = config.advertise === null ? null : parseAddress(config.advertise);
+  const hosts = [config.grpc.host, ...(advertised?.kind === "tcp" ? [advertised.host] : [])];
+  let removeNote: (() => void) | undefined;
+  return openLog({
+    ...options,
+    ...credentials,
+    config,
+    version: VERSION,
+    signal: options.signal ?? new AbortController().signal,
+    onWaiting: (wait) => {
+      const isFirst = removeNote === undefined;
+      removeNote = writeWaitingNote(config.grpc, { ...wait, id: config.id, hosts });
+      if (isFirst) options.onWaiting?.();
+    },
+  }).finally(() => removeNote?.());
 }
 
 /**

@@ -32,6 +32,7 @@ import {
   writeTierFile,
 } from "./tier-file.js";
 import type { TierFile } from "./tier-file.js";
+import type { StartupWait } from "../../common/net/waiting-note.js";
 
 export type OpenLogOptions = {
   readonly config: CoordinatorConfig;
@@ -42,8 +43,8 @@ export type OpenLogOptions = {
   readonly random: Random;
   readonly logger: Logger;
   readonly signal: AbortSignal;
-  /** Called when the coordinator starts waiting for the other founders or for etcd. */
-  readonly onWaiting: () => void;
+  /** Called when the coordinator starts waiting for the other founders or for etcd, and when the reason changes. */
+  readonly onWaiting: (wait: StartupWait) => void;
 };
 
 export type OpenedLog = {
@@ -197,7 +198,9 @@ async function bootstrapOrJoin(
     logger.info("tier.joined", { cluster_id: joined.clusterId, members: members.map((each) => each.id) });
     return joined;
   };
-  onWaiting();
+  const hint =
+    "Start the other coordinators in `bootstrap`. If that list is wrong, correct it and restart this coordinator";
+  onWaiting({ message: `waiting for the other coordinators: ${others.join(", ")}`, hint });
   const founded = await bootstrapTier({
     ...options,
     directory: dataDir,
@@ -210,7 +213,10 @@ async function bootstrapOrJoin(
     acceptsRejoin: rejoinAfterMsOf(config) !== null,
     shouldLinger: false,
     logger: logger.child("tier"),
-    onProgress: (message) => logger.info("tier.waiting", { message }),
+    onProgress: (message) => {
+      onWaiting({ message, hint });
+      logger.info("tier.waiting", { message });
+    },
   });
   // A coordinator that joined an existing tier has no founders.
   if (founded.founders.length === 0) return founded;

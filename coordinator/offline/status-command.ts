@@ -11,6 +11,7 @@ import { toPlain } from "../../common/wire/plain.js";
 import { ControlService, GetStatusResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { sameHostAddress } from "../members/addresses.js";
 import { loadTls } from "./tier-commands.js";
+import { waitingCoordinatorError } from "../../common/net/waiting-note.js";
 
 const TIMEOUT_MS = 5_000;
 
@@ -47,7 +48,10 @@ export function addStatusCommand({ program, io, exit, withCommonFlags }: DaemonC
         if (rejection !== undefined) throw rejection;
         if (!(thrown instanceof TransportError) || thrown.reason !== "refused") throw thrown;
         const hint = `Start it with: ${startCommandOf("duck-coordinator", flags.config)}`;
-        throw new ClusterduckError(thrown.code, thrown.message, { cause: thrown, hint });
+        throw (
+          waitingCoordinatorError(address) ??
+          new ClusterduckError(thrown.code, thrown.message, { cause: thrown, hint })
+        );
       } finally {
         client.close();
       }

@@ -15,6 +15,7 @@ import { finishRestore } from "./restore-into-etcd.js";
 import { ETCD_FORMAT, TierRecord } from "./tier-record.js";
 import type { TierIdentity } from "./tier-record.js";
 import { newerFormatError } from "../log-errors.js";
+import type { StartupWait } from "../../../common/net/waiting-note.js";
 
 export type EtcdLogOptions = {
   readonly etcd: EtcdConfig;
@@ -30,8 +31,8 @@ export type EtcdLogOptions = {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly signal: AbortSignal;
-  /** Called when startup has to wait because etcd is unavailable. */
-  readonly onWaiting: () => void;
+  /** Called when startup has to wait because etcd is unavailable, and when the reason changes. */
+  readonly onWaiting: (wait: StartupWait) => void;
   /** Called with the tier's ID, or with null before a new tier is created. Throwing aborts the open. */
   readonly assertTierMatches?: (clusterId: string | null) => void;
   /** Awaited after the log has closed. */
@@ -192,10 +193,12 @@ async function retryUntilAvailable<Result>(
     } catch (thrown) {
       if (signal.aborted || (thrown instanceof ClusterduckError && NON_RETRYABLE_CODES.has(thrown.code)))
         throw thrown;
-      if (loggedMessage === "") onWaiting();
       const message = messageOf(thrown);
-      if (message !== loggedMessage)
-        logger.warn("etcd.waiting", { message, hint: describeEtcdFailure(thrown).hint });
+      if (message !== loggedMessage) {
+        const { hint } = describeEtcdFailure(thrown);
+        onWaiting({ message: `waiting for etcd: ${message}`, hint });
+        logger.warn("etcd.waiting", { message, hint });
+      }
       loggedMessage = message;
       await clock.sleep(RETRY_MS, signal);
     }
