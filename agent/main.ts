@@ -59,9 +59,10 @@ export async function runAgent(options: AgentOptions): Promise<void> {
           isReceiverBatching: true,
           execChecks,
           extensions,
+          logger,
           onReports,
         }),
-      createApplier: createAppliers({ stateDir, clock }),
+      createApplier: createAppliers({ stateDir, clock, logger }),
       connect: connectGrpc(tls, follow),
       ...options,
       onStarted: (agent) => {

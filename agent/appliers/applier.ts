@@ -10,6 +10,7 @@ export type {
   ProxyHealth,
   RenderedFile,
 } from "../../common/model/delivery.js";
+import type { Logger } from "../../common/logging/logger.js";
 
 export type ObservedProxy = Pick<ApplyOutcome, "appliedGeneration" | "observedGeneration" | "error">;
 
@@ -40,6 +41,8 @@ export type ApplierOptions = Omit<ProxyFile, "kind"> & {
   /** Directory for state that must survive a restart, such as the fencing token and the last good file. */
   readonly stateDir: string;
   readonly clock: Clock;
+  /** Receives the output of extension modules at debug level. */
+  readonly logger?: Logger | undefined;
 };
 
 export type ApplierFactory = (proxy: ProxyFile) => Applier;

@@ -13,6 +13,8 @@ const APPLIERS: Readonly<Record<ProxyType, (options: ApplierOptions) => Applier>
 };
 
 /** Returns a factory of appliers for every kind of proxy. They persist their state in `stateDir`. */
-export function createAppliers(options: Pick<ApplierOptions, "stateDir" | "clock">): ApplierFactory {
+export function createAppliers(
+  options: Pick<ApplierOptions, "stateDir" | "clock" | "logger">,
+): ApplierFactory {
   return (proxy) => APPLIERS[proxy.kind]({ ...options, ...proxy });
 }

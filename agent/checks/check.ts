@@ -4,6 +4,7 @@ import type { ClusterType } from "../../common/config/schema/cluster.js";
 import type { Address } from "../../common/model/address.js";
 import type { NodeRef } from "../../common/model/node.js";
 import type { Observation } from "../../common/model/observation.js";
+import type { Logger } from "../../common/logging/logger.js";
 
 /** One check of one node, ready to run. Owns its connections. */
 export interface HealthCheck {
@@ -38,6 +39,10 @@ export type CheckContext = {
   readonly execChecks: Readonly<Record<string, ExecCommandConfig>>;
   /** Paths of the modules in this process's configuration file, keyed by the check's `module` option. */
   readonly extensions: Readonly<Record<string, string>>;
+  /** Receives the output of extension modules at debug level. */
+  readonly logger?: Logger | undefined;
+  /** Receives what a module prints during the runs of this check. */
+  readonly onOutput?: ((text: string) => void) | undefined;
   /** Call when the service closes or refuses a connection between runs. Triggers a rate-limited recheck. */
   readonly onConnectionLost: () => void;
 };

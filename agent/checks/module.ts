@@ -23,10 +23,13 @@ const hosts = new Map<string, { readonly host: ModuleHost; users: number }>();
  */
 export function createModuleCheck(context: CheckContext, clock: Clock = systemClock): HealthCheck {
   const { module: name, options, roles } = parseOptions(moduleOptions, context.config);
-  const { extensions, address, reach, node, config } = context;
+  const { extensions, address, reach, node, config, logger, onOutput } = context;
   const path = Object.hasOwn(extensions, name) ? extensions[name] : undefined;
   if (path === undefined) return { run: async () => unknownModule(name), close: () => undefined };
-  const shared = hosts.get(path) ?? { host: new ModuleHost(path, inheritedEnvironment(), clock), users: 0 };
+  const shared = hosts.get(path) ?? {
+    host: new ModuleHost(path, inheritedEnvironment(), clock, logger),
+    users: 0,
+  };
   hosts.set(path, shared);
   shared.users += 1;
   const subject: JsonObject = {
@@ -45,7 +48,7 @@ export function createModuleCheck(context: CheckContext, clock: Clock = systemCl
       const response = await shared.host.call(
         { part: "check", wish: "run", options, subject },
         // Detect a hung module before the check times out, so that the hang does not count against the node.
-        { signal, pingAfterMs: config.timeoutMs / 2 },
+        { signal, pingAfterMs: config.timeoutMs / 2, onOutput },
       );
       const observation = toObservation(response, name, clock.monotonicMs() - startedAtMs);
       if (roles !== true || response.kind !== "done") return observation;
@@ -66,6 +69,8 @@ export function createModuleCheck(context: CheckContext, clock: Clock = systemCl
 function toObservation(response: HostResult, name: string, latencyMs: number): Observation {
   if (response.kind === "done") {
     const { degraded } = (response.value ?? {}) as { readonly degraded?: unknown };
+    if (response.warning !== undefined)
+      return { outcome: "passed", warnings: [`extension "${name}": ${response.warning}`], latencyMs };
     return typeof degraded === "string"
       ? { outcome: "degraded", reason: "mismatch", detail: degraded, latencyMs }
       : { outcome: "passed", latencyMs };

@@ -21,8 +21,8 @@ export interface Schedule {
   assign(nodes: readonly ScheduledNode[]): void;
   /** Confirms a suspected failure: checks a node, assigned or not, at the fast interval for `durationMs`. */
   probe(node: ScheduledNode, durationMs: number): void;
-  /** Runs one check now on a separate connection, without changing any counters. */
-  runOnce(node: ScheduledNode, check: CheckConfig): Promise<Observation>;
+  /** Runs one check now on a separate connection, without changing any counters. `onOutput`: see `CheckContext`. */
+  runOnce(node: ScheduledNode, check: CheckConfig, onOutput?: (text: string) => void): Promise<Observation>;
   /** The latest report of every check, however old. Sent first to a newly connected coordinator. */
   latest(): readonly ObservationReport[];
   /** How overloaded this observer is. A higher level extends the timeouts of its checks. */

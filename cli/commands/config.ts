@@ -58,6 +58,7 @@ export function addConfigCommands(config: DuckctlCommand, context: CommandContex
       const { replicated } = parsed;
       assertNoNewConflicts(replicated);
       const { templateWarnings } = await import("../../common/template/template-warnings.js");
+      const { validateFileModules } = await import("../../common/extension/validate-uses.js");
       const warnings = [
         ...formatWarnings(parsed, fileLabel(file)),
         ...attributeWarnings(replicated),
@@ -67,6 +68,7 @@ export function addConfigCommands(config: DuckctlCommand, context: CommandContex
         ...trafficWarnings(replicated),
         ...lineWarnings(replicated),
         ...templateWarnings(replicated),
+        ...(await validateFileModules(parsed)),
       ];
       for (const warning of warnings) io.err(`warning: ${warning}\n`);
       for (const note of trafficNotes(replicated)) io.err(`note: ${note}\n`);

@@ -171,6 +171,7 @@ export function buildDaemonCommands(
     .description("run until stopped by SIGTERM or SIGINT (the default command)")
     .option("-d, --daemon", "run in the background, with a watchdog that restarts it after a crash");
   for (const option of daemon.runOptions ?? []) run.addOption(option);
+  program.addHelpText("after", () => defaultCommandHelp(run));
   const { runServer } = daemon;
   // `run` is also the default command, and a misspelt subcommand must not be started as a server.
   if (runServer === undefined || args[0] !== "run")
@@ -220,11 +221,13 @@ export function buildDaemonCommands(
 
   withCommonFlags(program.command("validate"))
     .description("check the configuration file and report all errors")
-    .action((flags: CommonFlags) => {
+    .action(async (flags: CommonFlags) => {
       const config = readFileConfig(flags.config);
       const { line, warnings } = daemon.summary(config);
+      const { validateFileModules } = await import("../extension/validate-uses.js");
+      const moduleWarnings = await validateFileModules(config);
       io.out(`${flags.config} is valid: ${line}\n`);
-      warn(io, [...formatWarnings(config, flags.config), ...warnings]);
+      warn(io, [...formatWarnings(config, flags.config), ...warnings, ...moduleWarnings]);
     });
 
   withCommonFlags(program.command("log"))
@@ -251,6 +254,16 @@ export function buildDaemonCommands(
   };
   daemon.addCommands({ program, io, exit, withCommonFlags, launch });
   return program;
+}
+
+/** Commander's help omits the options of a default command, although they work without its name. */
+function defaultCommandHelp(command: Command): string {
+  const width = Math.max(...command.options.map(({ flags }) => flags.length));
+  const help = command.createHelp();
+  const rows = command.options.map((option) =>
+    help.formatItem(option.flags, width, help.optionDescription(option), help),
+  );
+  return `\nOptions of ${command.name()}, the default command:\n${rows.join("\n")}`;
 }
 
 function withCommonFlags(command: Command): Command {

@@ -24,8 +24,8 @@ export type GivenOptions = { readonly [key: string]: JsonValue };
 
 export interface WithOptions<Options> {
   /**
-   * Validates the options and applies defaults. If it throws, the configuration is rejected with that message.
-   * If omitted, the options are passed on unchanged.
+   * Validates the options and applies defaults. If it throws, the configuration is rejected with that message, or
+   * the check is inconclusive if only agents have the module. If omitted, the options are passed on unchanged.
    */
   options?(given: GivenOptions): Options;
 }
@@ -123,8 +123,8 @@ export type Incident = {
 
 export interface Check<Options = GivenOptions> extends WithOptions<Options> {
   /**
-   * Checks a node once. Returning passes the check; throwing fails it, with the message as the cause. A TypeError or a
-   * similar programming error counts as a bug in the module and does not affect the node's state.
+   * Checks a node once. Returning passes the check, even `false`; throwing fails it, with the message as the cause.
+   * A TypeError or a similar programming error counts as a bug in the module and does not affect the node's state.
    * Checks run concurrently in one process, so they can reuse connections.
    */
   run(

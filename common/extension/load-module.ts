@@ -11,7 +11,9 @@ const API_VERSION: ApiVersion = 1;
 export async function loadModule(path: string): Promise<Readonly<Record<string, unknown>>> {
   const isFolder = (await stat(path)).isDirectory();
   const file = isFolder ? join(path, await entryOf(path)) : path;
-  const exported = (await import(pathToFileURL(file).href)) as Readonly<Record<string, unknown>>;
+  const namespace = (await import(pathToFileURL(file).href)) as { readonly default?: object };
+  // Node.js finds only some of a CommonJS module's exports by name. The default export has all.
+  const exported: Readonly<Record<string, unknown>> = { ...namespace.default, ...namespace };
   const { apiVersion } = exported;
   if (typeof apiVersion !== "number")
     throw new Error("it does not declare an API version: add `export const apiVersion = 1`");

@@ -7,11 +7,13 @@ export type ModuleExport = "action" | "check" | "proxyKind";
 export type ModuleCall = {
   readonly id: number;
   readonly part: ModuleExport;
-  /** The operation: `options` only validates the options, and `run` also calls the export's `run` or `render`. */
-  readonly wish: "options" | "run";
+  /** `export` only looks for the export, `options` also validates the options, and `run` also calls `run` or `render`. */
+  readonly wish: "export" | "options" | "run";
   readonly options: JsonObject;
   /** The first argument of `run` or `render`. Null if only the options are validated. */
   readonly subject: JsonValue;
+  /** Requests `output` messages for this call. */
+  readonly isOutputWanted?: boolean;
 };
 
 /** A message from the daemon to the module. Both come from the same build, so messages are not validated. */
@@ -27,10 +29,16 @@ export type FromModule =
   /** Shows that the process is responsive although a call is slow. */
   | { readonly kind: "pong"; readonly id: number }
   | { readonly kind: "answer"; readonly id: number; readonly answer: ModuleResult }
-  /** An uncaught exception. The process exits. */
-  | { readonly kind: "broken"; readonly error: string };
+  | { readonly kind: "output"; readonly id: number; readonly text: string }
+  /** An uncaught exception or `process.exit`. The process exits. Without a `stack`, its output has the position. */
+  | { readonly kind: "broken"; readonly error: string; readonly stack?: string };
 
 export type ModuleResult =
-  | { readonly kind: "done"; readonly value: JsonValue }
+  | { readonly kind: "done"; readonly value: JsonValue; readonly warning?: string | undefined }
   /** `code` is a system error code, such as ECONNREFUSED. `isBug` means that the module itself is at fault. */
-  | { readonly kind: "failed"; readonly error: string; readonly code?: string; readonly isBug?: boolean };
+  | {
+      readonly kind: "failed";
+      readonly error: string;
+      readonly code?: string | undefined;
+      readonly isBug?: boolean;
+    };

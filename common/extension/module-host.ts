@@ -1,8 +1,9 @@
 import type { Clock } from "../async/clock.js";
 import { Supervisor } from "../process/supervisor.js";
 import type { ModuleResult, ModuleCall, FromModule } from "./messages.js";
-import { runModule, describeModuleExit } from "./run-module.js";
+import { runModule } from "./run-module.js";
 import type { ModuleChannel } from "./run-module.js";
+import type { Logger } from "../logging/logger.js";
 
 /** The time limit for loading a module. Generous, because hosts are busy during an outage. */
 const LOAD_TIMEOUT_MS = 30_000;
@@ -18,7 +19,14 @@ const NO_LIMIT_MS = 2 ** 31 - 1;
 /** `broken` means that there is no result, because of a fault of the module or of this host. */
 export type HostResult = ModuleResult | { readonly kind: "broken"; readonly error: string };
 
-type PendingCall = {
+type HostCallOptions = {
+  readonly signal: AbortSignal;
+  readonly pingAfterMs: number;
+  /** Receives what the module prints during this call. */
+  readonly onOutput?: ((text: string) => void) | undefined;
+};
+
+type PendingCall = Pick<HostCallOptions, "onOutput"> & {
   readonly call: ModuleCall;
   readonly settle: (result: HostResult) => void;
   cancelTimer: () => void;
@@ -31,7 +39,7 @@ type ModuleProcess = {
   channel: ModuleChannel | null;
   /** When a ping first went unanswered, or null if the process is responsive. */
   silentSinceMs: number | null;
-  /** Why the process is exiting. Empty if unknown. */
+  /** Why this host kills the process. Empty unless it does. */
   exitReason: string;
 };
 
@@ -43,6 +51,7 @@ export class ModuleHost {
   readonly #path: string;
   readonly #env: Readonly<Record<string, string>>;
   readonly #clock: Clock;
+  readonly #logger: Logger | undefined;
   readonly #supervisor: Supervisor;
   readonly #pending = new Map<number, PendingCall>();
   #running: ModuleProcess | null = null;
@@ -50,22 +59,24 @@ export class ModuleHost {
   #lastError = "";
   #isClosed = false;
 
-  constructor(path: string, env: Readonly<Record<string, string>>, clock: Clock) {
+  constructor(path: string, env: Readonly<Record<string, string>>, clock: Clock, logger?: Logger) {
     this.#path = path;
     this.#env = env;
     this.#clock = clock;
+    this.#logger = logger;
     this.#supervisor = new Supervisor(RESTARTS, clock);
   }
 
   /** Calls the module; never rejects. After `pingAfterMs` it is pinged, and has half as long to answer the ping. */
   call(
-    call: Omit<ModuleCall, "id">,
-    { signal, pingAfterMs }: { readonly signal: AbortSignal; readonly pingAfterMs: number },
+    request: Omit<ModuleCall, "id">,
+    { signal, pingAfterMs, onOutput }: HostCallOptions,
   ): Promise<HostResult> {
     if (this.#isClosed) return Promise.resolve({ kind: "broken", error: "it was stopped" });
     if (this.#running === null && this.#supervisor.isBackingOff)
       return Promise.resolve({ kind: "broken", error: this.#lastError });
     const id = (this.#lastCallId += 1);
+    const call: ModuleCall = { ...request, id, isOutputWanted: onOutput !== undefined };
     return new Promise((resolve) => {
       const onAbort = (): void => {
         this.#running?.channel?.send({ kind: "abort", id });
@@ -76,10 +87,10 @@ export class ModuleHost {
         resolve(result);
       };
       const cancelTimer = this.#clock.deadline(pingAfterMs, () => this.#ping(id, pingAfterMs / 2));
-      this.#pending.set(id, { call: { id, ...call }, settle, cancelTimer });
+      this.#pending.set(id, { call, onOutput, settle, cancelTimer });
       signal.addEventListener("abort", onAbort, { once: true });
       if (this.#running === null) this.#start();
-      else this.#running.channel?.send({ kind: "call", id, ...call });
+      else this.#running.channel?.send({ kind: "call", ...call });
     });
   }
 
@@ -103,11 +114,9 @@ export class ModuleHost {
       timeoutMs: NO_LIMIT_MS,
       outputBytes: OUTPUT_BYTES,
       signal: running.abort.signal,
-      onMessage: (message, channel) => {
-        if (message.kind === "broken") running.exitReason = message.error;
-        else this.#onMessage(message, channel);
-      },
-    }).then((command) => this.#onExit(running.exitReason || describeModuleExit(command)));
+      logger: this.#logger,
+      onMessage: (message, channel) => this.#onMessage(message, channel),
+    }).then(({ error }) => this.#onExit(running.exitReason || error));
   }
 
   #onMessage(message: Exclude<FromModule, { kind: "broken" }>, channel: ModuleChannel): void {
@@ -119,6 +128,9 @@ export class ModuleHost {
         return;
       case "pong":
         this.#pending.get(message.id)?.cancelTimer();
+        return;
+      case "output":
+        this.#pending.get(message.id)?.onOutput?.(message.text);
         return;
       case "answer":
         this.#supervisor.resetCrashes();

@@ -6,6 +6,10 @@ import { messageOf } from "../errors.js";
 import type { JsonObject, JsonValue } from "../config/json.js";
 import { loadModule } from "./load-module.js";
 import type { ModuleResult, ModuleCall, FromModule, ToModule } from "./messages.js";
+import { captureOutput } from "./capture-output.js";
+import { withLocation } from "./error-location.js";
+import { codedCauseOf, isModuleBug, misleadingResultWarning } from "./module-mistakes.js";
+import { limitWorkerCodeRange } from "./small-workers.js";
 
 /** The common shape of a module's exports. */
 type Extension = {
@@ -24,33 +28,66 @@ const nodeOptions = process.env["NODE_OPTIONS"]?.replace(/ --max-old-space-size=
 if (nodeOptions === "") delete process.env["NODE_OPTIONS"];
 else process.env["NODE_OPTIONS"] = nodeOptions;
 
-const inFlight = new Map<number, AbortController>();
+// Node.js's own frames can fill the default of 10, and hide the module's.
+Error.stackTraceLimit = 30;
+limitWorkerCodeRange();
+
+/** `isRunning` is false until the options are valid. Until then, no failure can be a node's. */
+type CallState = { readonly abort: AbortController; isRunning: boolean };
+
+const modulePath = process.argv[2] ?? "";
+const inFlight = new Map<number, CallState>();
 
 process.on("disconnect", () => process.exit());
 process.on("SIGTERM", () => {
-  if (inFlight.size === 0) process.exit();
-  for (const abort of inFlight.values()) abort.abort();
+  if (inFlight.size === 0) process.off("exit", reportExit).exit();
+  for (const { abort } of inFlight.values()) abort.abort();
 });
+process.on("exit", reportExit);
 process.on("uncaughtException", (error) => {
   console.error(error);
-  sendToParent({ kind: "broken", error: messageOf(error) }, () => process.exit(1));
+  sendToParent({ kind: "broken", error: messageOf(error), stack: stackOf(error) }, () => process.exit(1));
 });
 
-const exported = await loadModule(process.argv[2] ?? "");
+const exported = await loadModule(modulePath).catch((thrown: unknown) => {
+  if (thrown instanceof SyntaxError) {
+    // Node.js reveals the position of a syntax error in an ES module only when it prints that error as fatal.
+    process.removeAllListeners("uncaughtException");
+    sendToParent({ kind: "broken", error: messageOf(thrown) });
+  }
+  throw thrown;
+});
 process.on("message", (message: ToModule) => {
-  if (message.kind === "abort") inFlight.get(message.id)?.abort();
-  else if (message.kind === "ping") sendToParent({ kind: "pong", id: message.id });
-  else void handleCall(message);
+  const { id } = message;
+  if (message.kind === "abort") inFlight.get(id)?.abort.abort();
+  else if (message.kind === "ping") answerPing(id);
+  else if (message.isOutputWanted !== true) void handleCall(message);
+  else
+    void captureOutput(
+      () => handleCall(message),
+      (text) => sendToParent({ kind: "output", id, text }),
+    );
 });
 sendToParent({ kind: "ready" });
 
+/** After a pong, the call's timeout counts against the node. */
+function answerPing(id: number): void {
+  if (inFlight.get(id)?.isRunning !== false) return sendToParent({ kind: "pong", id });
+  inFlight.delete(id);
+  const error = "its options function did not return in time";
+  sendToParent({ kind: "answer", id, answer: { kind: "failed", error, isBug: true } });
+}
+
 async function handleCall(call: ModuleCall): Promise<void> {
-  const abort = new AbortController();
-  inFlight.set(call.id, abort);
-  const result = await execute(call, abort.signal).catch((thrown: unknown): ModuleResult => {
+  const state: CallState = { abort: new AbortController(), isRunning: false };
+  inFlight.set(call.id, state);
+  const result = await execute(call, state).catch((thrown: unknown): ModuleResult => {
     // Print the stack for the module's author.
     console.error(thrown);
-    return failureOf(thrown);
+    const error = messageOf(thrown);
+    return state.isRunning && !isModuleBug(thrown)
+      ? { kind: "failed", error, code: codedCauseOf(thrown)?.code }
+      : { kind: "failed", error: withLocation(error, stackOf(thrown), modulePath), isBug: true };
   });
   inFlight.delete(call.id);
   sendToParent({ kind: "answer", id: call.id, answer: result });
@@ -58,34 +95,32 @@ async function handleCall(call: ModuleCall): Promise<void> {
 
 async function execute(
   { part, wish, options, subject }: ModuleCall,
-  signal: AbortSignal,
+  state: CallState,
 ): Promise<ModuleResult> {
   const extension = exported[part] as Extension | undefined;
   const verb = part === "proxyKind" ? "render" : "run";
-  if (typeof extension?.[verb] !== "function")
-    throw new Error(`it does not export ${part}: add \`export const ${part} = { ${verb}() { … } }\``);
+  if (typeof extension?.[verb] !== "function") {
+    const missing = extension === undefined ? part : `${part}.${verb}`;
+    throw new Error(`it does not export ${missing}: add \`export const ${part} = { ${verb}() { … } }\``);
+  }
+  if (wish === "export") return { kind: "done", value: null };
   const parsedOptions = extension.options === undefined ? options : await extension.options(options);
-  const value =
-    wish === "options" ? null : await extension[verb](subject, { options: parsedOptions, signal });
-  return { kind: "done", value: (value ?? null) as JsonValue };
+  if (wish === "options") return { kind: "done", value: null };
+  state.isRunning = true;
+  const value = await extension[verb](subject, { options: parsedOptions, signal: state.abort.signal });
+  const warning = part === "check" ? misleadingResultWarning(value) : undefined;
+  return { kind: "done", value: (value ?? null) as JsonValue, warning };
 }
 
-const PROGRAMMING_ERRORS = [TypeError, ReferenceError, SyntaxError, RangeError];
-
-function failureOf(thrown: unknown): ModuleResult {
-  const error = messageOf(thrown);
-  // A local file system error says nothing about the checked node.
-  if (thrown instanceof Error && "path" in thrown) return { kind: "failed", error, isBug: true };
-  const code = codeOf(thrown);
-  // `fetch` throws a TypeError for network errors too, but those have a cause with a code.
-  if (code !== undefined) return { kind: "failed", error, code };
-  return { kind: "failed", error, isBug: PROGRAMMING_ERRORS.some((kind) => thrown instanceof kind) };
+/** Exit listeners run inside `process.exit`, so the stack shows its caller. */
+function reportExit(code: number): void {
+  const error = `it exited with code ${code} before it finished`;
+  sendToParent({ kind: "broken", error, stack: stackOf(new Error()) });
 }
 
-function codeOf(thrown: unknown): string | undefined {
-  if (!(thrown instanceof Error)) return undefined;
-  const { code, cause } = thrown as NodeJS.ErrnoException;
-  return codeOf(cause) ?? (typeof code === "string" ? code : undefined);
+/** Includes the cause's stack, because an error of `fetch` may have no frames. */
+function stackOf(thrown: unknown): string {
+  return thrown instanceof Error ? `${thrown.stack}\n${codedCauseOf(thrown)?.stack ?? ""}` : "";
 }
 
 function sendToParent(message: FromModule, onSent: () => void = () => undefined): void {

@@ -4,6 +4,9 @@ import { childExecArgv } from "../process/child.js";
 import { runCommand } from "../process/run-command.js";
 import type { CommandOutcome, CommandRequest } from "../process/run-command.js";
 import type { ModuleResult, ModuleCall, FromModule, ToModule } from "./messages.js";
+import type { Logger } from "../logging/logger.js";
+import { withLocation } from "./error-location.js";
+import { outputLogger } from "./log-output.js";
 
 /** The path of the program that hosts a module. scripts/build.mjs sets the name of the bundled file. */
 const PROGRAM = fileURLToPath(
@@ -21,20 +24,29 @@ export type ModuleChannel = {
   readonly disconnect: () => void;
 };
 
-export type ModuleRequest = Omit<CommandRequest, "file" | "args" | "onMessage" | "input"> & {
+export type ModuleRequest = Omit<CommandRequest, "file" | "args" | "onMessage" | "onOutput" | "input"> & {
   /** A file, or the folder of an npm package. Absolute. */
   readonly path: string;
-  readonly onMessage: (message: FromModule, channel: ModuleChannel) => void;
+  /** Receives the module's output at debug level. */
+  readonly logger?: Logger | undefined;
+  readonly onMessage: (message: Exclude<FromModule, { kind: "broken" }>, channel: ModuleChannel) => void;
+};
+
+export type ModuleExit = {
+  readonly command: CommandOutcome;
+  /** The error for calls that have no result. */
+  readonly error: string;
 };
 
 /**
  * Runs an extension module in its own process. A worker thread would share off-heap memory, child processes and the
  * user id, and cannot be killed during a system call. Resolves when the process has exited; never rejects.
  */
-export function runModule({ path, onMessage, ...request }: ModuleRequest): Promise<CommandOutcome> {
+export async function runModule({ path, logger, onMessage, ...request }: ModuleRequest): Promise<ModuleExit> {
   const argv = [...childExecArgv(), PROGRAM, path];
   const { env } = request;
-  return runCommand({
+  const crashes: Extract<FromModule, { kind: "broken" }>[] = [];
+  const command = await runCommand({
     ...request,
     // A single executable takes no Node.js options on its command line. module-program.ts removes this again.
     env: { ...env, NODE_OPTIONS: `${env["NODE_OPTIONS"] ?? ""} --max-old-space-size=${HEAP_MIB}` },
@@ -47,13 +59,25 @@ export function runModule({ path, onMessage, ...request }: ModuleRequest): Promi
       process.execPath,
       ...argv,
     ],
-    onMessage: (message, child) =>
-      onMessage(message as FromModule, {
+    onOutput: outputLogger(logger, path),
+    onMessage: (received, child) => {
+      const message = received as FromModule;
+      if (message.kind === "broken") return void crashes.push(message);
+      onMessage(message, {
         // A send fails only if the process is about to exit.
         send: (request) => void (child.connected && child.send(request, () => undefined)),
         disconnect: () => void (child.connected && child.disconnect()),
-      }),
+      });
+    },
   });
+  const [crash] = crashes;
+  if (crash === undefined || isInterrupted(command)) return { command, error: describeModuleExit(command) };
+  return { command, error: withLocation(crash.error, crash.stack ?? command.output, path) };
+}
+
+/** After a timeout or abort, the module's own error would only describe the interruption. */
+function isInterrupted({ kind }: CommandOutcome): boolean {
+  return kind === "timedOut" || kind === "aborted";
 }
 
 /** Limits the data segment to $0 KiB, then runs the command. A lower hard limit stays in force. */
@@ -89,24 +113,22 @@ export async function callModule(
   call: Omit<ModuleCall, "id">,
 ): Promise<ModuleCallOutcome> {
   const results: ModuleResult[] = [];
-  const command = await runModule({
+  const { command, error } = await runModule({
     ...request,
     onMessage: (message, channel) => {
       if (message.kind === "ready") return channel.send({ kind: "call", id: 1, ...call });
-      if (message.kind === "pong") return;
-      results.push(message.kind === "answer" ? message.answer : { kind: "failed", error: message.error });
+      if (message.kind !== "answer") return;
+      results.push(message.answer);
       channel.disconnect();
     },
   });
   const [answer] = results;
-  // After a timeout or abort, the module's own error would only describe the interruption.
-  const isInterrupted = command.kind === "timedOut" || command.kind === "aborted";
-  const isUsable = answer !== undefined && (answer.kind === "done" || !isInterrupted);
-  return { answer: isUsable ? answer : { kind: "failed", error: describeModuleExit(command) }, command };
+  const isUsable = answer !== undefined && (answer.kind === "done" || !isInterrupted(command));
+  return { answer: isUsable ? answer : { kind: "failed", error }, command };
 }
 
 /** Describes why a module's process exited without a result. */
-export function describeModuleExit(command: CommandOutcome): string {
+function describeModuleExit(command: CommandOutcome): string {
   const { output } = command;
   if (/heap out of memory/.test(output)) return `it exceeded the memory limit of ${HEAP_MIB} MiB`;
   switch (command.kind) {

@@ -32,6 +32,8 @@ export type CommandRequest = {
   readonly signal?: AbortSignal | undefined;
   /** Called synchronously with the pid, which is also the process group id. */
   readonly onStarted?: (pid: number) => void;
+  /** Receives all of its stdout and stderr. */
+  readonly onOutput?: ((chunk: Buffer) => void) | undefined;
   /** Opens an IPC channel to a Node.js program and receives its messages. */
   readonly onMessage?: (message: unknown, child: ChildProcess) => void;
 };
@@ -102,8 +104,11 @@ export function runCommand(request: CommandRequest): Promise<CommandOutcome> {
       resolve({ ...outcome, output: tail.text(), durationMs: performance.now() - startedAtMs });
     };
 
-    child.stdout.on("data", (chunk: Buffer) => tail.append(chunk));
-    child.stderr.on("data", (chunk: Buffer) => tail.append(chunk));
+    for (const output of [child.stdout, child.stderr])
+      output.on("data", (chunk: Buffer) => {
+        tail.append(chunk);
+        request.onOutput?.(chunk);
+      });
     child.on("message", (message) => request.onMessage?.(message, child));
     // A command may close its input without reading it.
     child.stdin.on("error", () => undefined);

@@ -85,6 +85,7 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers) {
     createCheck: createHealthCheck,
     execChecks: agentConfig.execChecks,
     extensions: agentConfig.extensions,
+    logger,
     onReports: (reports) => {
       decisions?.onOwnReports(reports);
       measurements.record(ownObserverId, reports);
@@ -102,7 +103,7 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers) {
   decisions = loop;
 
   const envoys = closers.own(new EnvoyService(base("envoy")));
-  const createApplier = createAppliers({ stateDir: dataDir, clock });
+  const createApplier = createAppliers({ stateDir: dataDir, clock, logger });
   const delivery = closers.own(new Delivery({ ...base("delivery"), envoys, fleet, createApplier }));
 
   const owner = runOwnerOf(parts.identity.self());

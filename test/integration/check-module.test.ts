@@ -64,7 +64,7 @@ longTest(
       [
         5,
         "inconclusive/internal",
-        `extension "look": Cannot read properties of undefined (reading 'length')`,
+        `extension "look": look.mjs:10: Cannot read properties of undefined (reading 'length')`,
       ],
       [9, "inconclusive/internal", "too many files"],
     ];

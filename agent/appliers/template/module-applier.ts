@@ -19,7 +19,7 @@ const OUTPUT_BYTES = 4 * 1024;
 export function withModule(
   fileApplier: Applier,
   module: ModuleConfig,
-  { balancer, clock }: Pick<ApplierOptions, "balancer" | "clock">,
+  { balancer, clock, logger }: Pick<ApplierOptions, "balancer" | "clock" | "logger">,
 ): Applier {
   let latestGenerations = { input: "", written: "" };
   /** Keeps bundles in arrival order, however long the module takes for each. */
@@ -29,7 +29,7 @@ export function withModule(
   return {
     apply: async (bundle, signal) => {
       const startedMs = clock.monotonicMs();
-      const generating = generateFiles(module, combinedText(bundle.files), signal);
+      const generating = generateFiles(module, combinedText(bundle.files), signal, logger);
       const inOrder = previous.then(() => generating);
       previous = inOrder.catch(() => undefined);
       const written = await inOrder;
@@ -74,12 +74,13 @@ async function generateFiles(
   { path, options }: ModuleConfig,
   json: string,
   signal: AbortSignal,
+  logger: ApplierOptions["logger"],
 ): Promise<readonly RenderedFile[] | string> {
   const subject = tryOr<JsonValue | undefined>(() => JSON.parse(json) as JsonValue, undefined);
   if (subject === undefined)
     return 'the module needs JSON input, but "template" does not produce JSON; remove the "template" key';
   const { answer } = await callModule(
-    { path, env: inheritedEnvironment(), timeoutMs: RENDER_MS, outputBytes: OUTPUT_BYTES, signal },
+    { path, env: inheritedEnvironment(), timeoutMs: RENDER_MS, outputBytes: OUTPUT_BYTES, signal, logger },
     { part: "proxyKind", wish: "run", options, subject },
   );
   if (answer.kind === "failed") return answer.error;

@@ -23,6 +23,7 @@ import { NO_OVERLOAD, nextOverload, type OverloadRules } from "./overload/overlo
 import { createHostLoadSource, type HostLoadSource } from "./overload/host-load.js";
 import { Watch, type WatchHost, type WatchTarget } from "./watch.js";
 import { TimingWheel, wheelEntry } from "./wheel.js";
+import type { Logger } from "../../../common/logging/logger.js";
 
 export type ScheduleOptions = {
   readonly clock: Clock;
@@ -32,6 +33,8 @@ export type ScheduleOptions = {
   readonly execChecks: Readonly<Record<string, ExecCommandConfig>>;
   /** The paths of the modules that `module` checks may load. */
   readonly extensions?: Readonly<Record<string, string>>;
+  /** Receives the output of extension modules at debug level. */
+  readonly logger?: Logger | undefined;
   /** Receives batches of reports. Must not throw. */
   readonly onReports: (reports: readonly ObservationReport[]) => void;
   /** `onReports` holds reports back itself, so it gets them at once. */
@@ -172,12 +175,12 @@ class WheelSchedule implements Schedule {
     this.#startSampling();
   }
 
-  runOnce(node: ScheduledNode, check: CheckConfig): Promise<Observation> {
+  runOnce(node: ScheduledNode, check: CheckConfig, onOutput?: (text: string) => void): Promise<Observation> {
     return runCheckOnce({
       clock: this.#clock,
       afterReads: this.#host.afterReads,
       timeoutMs: check.timeoutMs * this.#host.stretch(),
-      openCheck: () => this.#makeCheck(node, check, () => {}),
+      openCheck: () => this.#makeCheck(node, check, { onConnectionLost: () => {}, onOutput }),
     });
   }
 
@@ -215,7 +218,7 @@ class WheelSchedule implements Schedule {
     const { epoch, clusterType } = node;
     const target = { node: node.node, epoch, clusterType, config };
     const watch = new Watch(this.#host, target, (onConnectionLost) =>
-      this.#makeCheck(node, config, onConnectionLost),
+      this.#makeCheck(node, config, { onConnectionLost }),
     );
     this.#watches.set(key, watch);
     return watch;
@@ -227,7 +230,11 @@ class WheelSchedule implements Schedule {
     watch.close();
   }
 
-  #makeCheck(node: ScheduledNode, config: CheckConfig, onConnectionLost: () => void): HealthCheck {
+  #makeCheck(
+    node: ScheduledNode,
+    config: CheckConfig,
+    listeners: Pick<CheckContext, "onConnectionLost" | "onOutput">,
+  ): HealthCheck {
     const address = parseAddress(node.node.addr);
     return this.#options.createCheck({
       node: node.node,
@@ -237,7 +244,8 @@ class WheelSchedule implements Schedule {
       config,
       execChecks: this.#options.execChecks,
       extensions: this.#options.extensions ?? {},
-      onConnectionLost,
+      logger: this.#options.logger,
+      ...listeners,
     });
   }
 

@@ -1,10 +1,11 @@
 import { ObservationSchema } from "../../../proto/gen/clusterduck/v1/model_pb.js";
+import type { Observation } from "../../../proto/gen/clusterduck/v1/model_pb.js";
 import { EXIT } from "../../../common/exit-code.js";
 import type { CliIo } from "../../io.js";
 import { CHECK_LIST, outcomeName } from "../../output/listings.js";
 import { resolveNode, resolveScope } from "../../input/node-argument.js";
 import { paintState } from "../../output/paint.js";
-import { printList } from "../../output/print.js";
+import { isTableFormat, printList } from "../../output/print.js";
 import type { Listing } from "../../output/print.js";
 import type { CommandContext, DuckctlCommand } from "../command.js";
 
@@ -44,8 +45,14 @@ export function addCheckCommands(checks: DuckctlCommand, context: CommandContext
         const node = await resolveNode(session, first, second);
         const response = await session.control.runCheck({ node, check: options.check ?? "" }, session.call);
         printList(session, OBSERVATIONS, response.observations);
+        if (isTableFormat(session)) for (const each of response.observations) printRemarks(each, session.io);
         if (response.observations.some(({ outcome }) => outcomeName(outcome) !== "passed"))
           context.exit(EXIT.degraded);
       },
     );
+}
+
+function printRemarks({ check, warnings, output }: Observation, io: CliIo): void {
+  for (const warning of warnings) io.err(`warning: check ${check}: ${warning}\n`);
+  if (output !== "") io.out(`\nOutput of check ${check}:\n  ${output.trimEnd().replaceAll("\n", "\n  ")}\n`);
 }

@@ -63,9 +63,15 @@ longTest("any fault in a module fails only its own run, with a readable error", 
   const faults: readonly (readonly [text: string, error: RegExp])[] = [
     [action('throw new Error("no such room")'), /tell\.mjs" failed: no such room$/],
     [action('await Promise.reject("a word")'), /failed: a word$/],
-    [action('setTimeout(() => { throw new Error("later") }); await new Promise(() => 0)'), /failed: later$/],
-    [action('void Promise.reject(new Error("unseen")); await new Promise(() => 0)'), /failed: unseen$/],
-    [action("process.exit(0)"), /failed: it exited with code 0 before it finished$/],
+    [
+      action('setTimeout(() => { throw new Error("later") }); await new Promise(() => 0)'),
+      /failed: tell\.mjs:2: later$/,
+    ],
+    [
+      action('void Promise.reject(new Error("unseen")); await new Promise(() => 0)'),
+      /failed: tell\.mjs:2: unseen$/,
+    ],
+    [action("process.exit(0)"), /failed: tell\.mjs:2: it exited with code 0 before it finished$/],
     [action("process.kill(process.pid, 'SIGSEGV'); await new Promise(() => 0)"), /was killed by SIGSEGV$/],
     [
       action("const all = []; for (;;) all.push(Buffer.alloc(1e7, 1))"),
@@ -81,7 +87,7 @@ longTest("any fault in a module fails only its own run, with a readable error", 
       /requires extension API version 2, but clusterduck \S+ supports version 1/,
     ],
     ["export const apiVersion = 1;", /it does not export action: add/],
-    ["this is no JavaScript", /failed: Unexpected identifier/],
+    ["this is no JavaScript", /failed: tell\.mjs:1: /],
   ];
 
   const outcomes = await Promise.all(faults.map(([text]) => run(t, text)));
@@ -120,4 +126,12 @@ test("the directory of an npm package can be used as a module", async (t) => {
   const outcome = await run(t, "", { path: folder });
 
   assert.deepEqual([outcome.error, outcome.outputTail], ["", "from a package\n"]);
+});
+
+longTest("a module can start a worker thread within its memory limit", async (t) => {
+  const body = 'await new Promise((done) => new Worker("", { eval: true, execArgv: [] }).on("exit", done))';
+
+  const outcome = await run(t, `import { Worker } from "node:worker_threads"; ${action(body)}`);
+
+  assert.equal(outcome.error, "");
 });

@@ -31,7 +31,8 @@ export function checkMethods(context: ControlContext): ControlHandlers<"listChec
       const scheduled = { node, epoch: node.epoch, clusterType: cluster.type, checks };
       const observations = await Promise.all(
         checks.map(async (check) => {
-          const observation = await schedule.runOnce(scheduled, check);
+          let output = "";
+          const observation = await schedule.runOnce(scheduled, check, (text) => (output += text));
           return {
             node: { cluster: node.cluster, addr: node.addr },
             check: check.id,
@@ -41,6 +42,7 @@ export function checkMethods(context: ControlContext): ControlHandlers<"listChec
             latencyMs: observation.latencyMs,
             attributes: { ...observation.facts },
             warnings: "warnings" in observation ? [...(observation.warnings ?? [])] : [],
+            output,
           };
         }),
       );

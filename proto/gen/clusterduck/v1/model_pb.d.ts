@@ -133,6 +133,13 @@ export declare type Observation = Message<"clusterduck.v1.Observation"> & {
    * @generated from field: uint32 number = 14;
    */
   number: number;
+
+  /**
+   * Only from RunCheck: the first 4,096 characters that a module check printed.
+   *
+   * @generated from field: string output = 15;
+   */
+  output: string;
 };
 
 /**
