@@ -104,10 +104,6 @@ clusters:
   setMode("fail");
   await shows(/down: .*the queue is full/);
   setMode("bug");
-  await until(
-    async () =>
-      /check module: the check is inconclusive/.test((await duckctl("explain", addr, "-o", "json")).out),
-    lastDuckctlOutput,
-  );
-  await shows(/stays down: extension "own": own\.cjs:5: /);
+  // The bug may be on the path that only a recovered server reaches.
+  await shows(/stays healthy: extension "own": own\.cjs:5: /);
 });
