@@ -11,8 +11,8 @@ import { LIBRARIES, startLibrary } from "./libraries.js";
 import type { LibraryRun } from "./libraries.js";
 
 const DOWN_AFTER_MS = 5_000;
-/** Counted from the end of the fault. Sentinel needs up to 20 s to demote a former primary. */
-const PATIENCE_MS = 40_000;
+/** Counted from the end of the fault. The keepalive of node-redis needs 40 s to notice a lost host. */
+const PATIENCE_MS = 60_000;
 /** A client has recovered if it ends the trial with this much time without an outage. */
 const STEADY_MS = 4_000;
 const OUTAGE_MIN_MS = 2_000;
