@@ -29,12 +29,17 @@ export const systemClock: Clock = {
         signal?.removeEventListener("abort", wake);
         resolve();
       };
-      const timer = setTimeout(wake, durationMs);
+      const timer = setTimeout(wake, timerDelayMs(durationMs));
       signal?.addEventListener("abort", wake);
     }),
   after: (durationMs, callback) => {
-    const timer = setTimeout(callback, durationMs);
+    const timer = setTimeout(callback, timerDelayMs(durationMs));
     return () => clearTimeout(timer);
   },
   deadline: (durationMs, onExpired) => new Deadline(systemClock, durationMs, onExpired).cancel,
 };
+
+/** Callers pass the time until a deadline, which may be over. Node warns outside this range, and fires immediately above it. */
+function timerDelayMs(durationMs: number): number {
+  return durationMs > 0 ? Math.min(durationMs, 2 ** 31 - 1) : 0;
+}

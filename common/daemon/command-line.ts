@@ -25,6 +25,7 @@ import { keepOwnerOf } from "./file-owner.js";
 import { followFile } from "./follow-file.js";
 import { asRoot, isSystemdService, mainPidOf } from "./systemd/installed-service.js";
 import type { ProcessId } from "../process/processes.js";
+import { logRuntimeWarnings } from "./runtime-warnings.js";
 import { requestReload } from "./reload.js";
 import { findRunningDaemon, signalDaemon, stopDaemon } from "./stop.js";
 import { supervisorOf } from "./systemd/systemd.js";
@@ -199,6 +200,7 @@ export function buildDaemonCommands(
             "Omit -d, and start the command from a service manager such as systemd",
           );
         const logger = createLogger({ program: daemon.name });
+        logRuntimeWarnings(logger);
         return runServer.run(argv, { file: flags.config, logger, options: flags });
       });
   }
@@ -289,6 +291,7 @@ async function runOrLaunch(
   if (flags.daemon !== true || supervisor !== null) {
     if (config !== null) keepOwnerOf(daemon.paths(config).stateDir);
     const logger = createLogger({ program: daemon.name });
+    logRuntimeWarnings(logger);
     for (const message of formatWarnings(config ?? {}, flags.config))
       logger.warn("config.warning", { message });
     const pidFile = flags.pidFile ?? (config === null ? null : daemon.paths(config).pidFile);

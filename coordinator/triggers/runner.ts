@@ -1,4 +1,3 @@
-import { setMaxListeners } from "node:events";
 import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { ErrorCode } from "../../common/errors.js";
@@ -82,8 +81,6 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
   const stopping = new AbortController();
   /** Stops retrying to commit results. */
   const stopCommitting = new AbortController();
-  // Each run listens to these signals, and there may be hundreds of runs.
-  setMaxListeners(0, kill.signal, stopping.signal, stopCommitting.signal);
   let cancelTimer: (() => void) | null = null;
   let impairedInTerm: number | null = null;
 

@@ -1,5 +1,4 @@
 /** Runs the tasks that update Kubernetes objects while this coordinator is the leader. Failover never waits for it. */
-import { setMaxListeners } from "node:events";
 import { repeatEvery, repeatWithPause } from "../../common/async/repeat.js";
 import type { KubernetesConfig } from "../../common/config/schema/modules/kubernetes.js";
 import { messageOf } from "../../common/errors.js";
@@ -71,7 +70,6 @@ function startTerm(options: Options, api: KubernetesApi, term: number): () => vo
   const { replica, log, clock, logger } = options;
   const stopping = new AbortController();
   const { signal } = stopping;
-  setMaxListeners(0, signal);
   const confirmLeadership = async (): Promise<void> => {
     await replica.readBarrier();
     const now = log.leadership();

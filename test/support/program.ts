@@ -68,6 +68,9 @@ export function runProgram(
   createInterface({ input: child.stderr }).on("line", (line) => {
     copy?.write(`${line}\n`);
     const logged = parseLine(line);
+    // Uncaught, so that it fails whichever test is running.
+    if (logged?.event === "daemon.runtime_warning" || /^\(node:\d+\) /.test(line))
+      throw new Error(`${name} printed a warning of Node ${process.version}: ${line}`);
     if (logged === null) plainOutput += `${line}\n`;
     else {
       events.push(logged);

@@ -1,7 +1,6 @@
 /** Forwards queries for names outside our zone to `agent.recursors`. Nothing is cached. */
 import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
-import { setMaxListeners } from "node:events";
 import { connect, isIPv6 } from "node:net";
 import { AUTHENTIC_DATA, CHECKING_DISABLED, RECURSION_DESIRED } from "dns-packet";
 import type { Clock } from "../../../common/async/clock.js";
@@ -45,7 +44,6 @@ export class DnsForwarder {
     this.#recursors = recursors;
     this.#clock = clock;
     this.#log = log;
-    setMaxListeners(PENDING_MAX, this.#closing.signal);
   }
 
   /**

@@ -1,5 +1,4 @@
 /** Tests whether this coordinator could manage a cluster as the leader. It only logs in and sends INFO. */
-import { setMaxListeners } from "node:events";
 
 import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
 import type { Clock } from "../../../common/async/clock.js";
@@ -45,8 +44,6 @@ export async function probeFromThisHost(
   const config = clusterConfig(state, cluster);
   if (config === undefined || !CLUSTER_TYPES[config.type].hasFailover)
     throw new ClusterduckError("NOT_FOUND", `Redis cluster "${cluster}" not found`);
-  // Every connection listens to it.
-  setMaxListeners(0, signal);
   const nodes = clusterNodes(state, cluster);
   const routes = ipRoutesOf(failoverPolicyOf(state, cluster), nodes);
   const servers = nodes.map(({ addr }) =>

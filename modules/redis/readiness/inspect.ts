@@ -1,6 +1,5 @@
 /** Collects what the readiness checks need to know from the Redis servers of a cluster. Changes nothing. */
 import { lookup } from "node:dns/promises";
-import { setMaxListeners } from "node:events";
 import type { Clock } from "../../../common/async/clock.js";
 import { raceDeadline } from "../../../common/async/deadline.js";
 import type { CheckConfig } from "../../../common/config/checks/index.js";
@@ -239,7 +238,6 @@ async function findSentinels(
     heard.push(sentinel);
     stop();
   };
-  setMaxListeners(0, done.signal);
   const results = await Promise.all(
     suspects.map(({ addr }) => listenToSentinels({ addr, checks, onHello, signal: done.signal })),
   );

@@ -1,5 +1,3 @@
-import { setMaxListeners } from "node:events";
-
 import { CLUSTER_TYPES, plansFailover } from "../../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import type { Replica } from "../../../coordinator/replica/replica.js";
@@ -36,8 +34,6 @@ export class Readiness {
 
   constructor(options: ReadinessOptions) {
     const { signal } = this.#closing;
-    // Every open connection listens to it.
-    setMaxListeners(0, signal);
     const inspections = new TokenBucket(INSPECTION_RATE);
     const reserveInspectionMs = (): number => inspections.reserve(options.clock.monotonicMs(), Infinity) ?? 0;
     this.#options = { ...options, signal, reserveInspectionMs, clusterCount: () => this.#monitors.size };
