@@ -12,10 +12,10 @@ import {
 } from "../../proto/gen/grpc/health/v1/health_pb.js";
 import { CertificateMonitor } from "./certificate.js";
 import type { HealthCheck, CheckContext } from "./check.js";
+import { adaptConnector } from "./grpc/connector.js";
 import { decodeResponse } from "./grpc/decode-response.js";
 import { evaluateCallError, evaluateServingStatus } from "./grpc/grpc-status.js";
 import { peekCertificate } from "./grpc/peek-certificate.js";
-import { addProxyHeader } from "./grpc/proxy-credentials.js";
 import { parseOptions } from "./parse-options.js";
 import { observationOfError } from "./socket-errors.js";
 import { certificateExpiryMs, loadClientTls } from "../../common/tls/client-options.js";
@@ -107,7 +107,7 @@ class GrpcCheck implements HealthCheck {
             rejectUnauthorized: tls.rejectUnauthorized !== false,
             ...(needsPlaceholder && { checkServerIdentity: (_, cert) => checkServerIdentity(name, cert) }),
           });
-    if (this.#options.proxy_protocol) addProxyHeader(channelCredentials, this.#options.proxy_protocol);
+    adaptConnector(channelCredentials, this.#options.proxy_protocol);
     const servername = needsPlaceholder ? PLACEHOLDER_SNI : tls?.servername;
     const client = new Client(targetOf(reach), channelCredentials, this.#channelOptions(servername));
     this.#clients.add(client);

@@ -5,6 +5,8 @@ import { systemClock } from "../../common/async/clock.js";
 import { raceDeadline } from "../../common/async/deadline.js";
 import type { TlsOption } from "../../common/config/checks/common-options.js";
 import { ClusterduckError, messageOf, invalidArgument } from "../../common/errors.js";
+import { transportReason } from "../../common/grpc/transport-error.js";
+import type { TransportReason } from "../../common/grpc/transport-error.js";
 import { parseAddress } from "../../common/model/address.js";
 import { loadClientTls } from "../../common/tls/client-options.js";
 import { SAVE_SENTINEL_ACL } from "../../common/redis/save-hints.js";
@@ -42,8 +44,8 @@ export async function openClient(
     disconnectTimeout: 0,
     maxRetriesPerRequest: 0,
   });
-  let lastError = "";
-  redis.on("error", (error: Error) => (lastError ||= messageOf(error)));
+  let socketError: Error | undefined;
+  redis.on("error", (error: Error) => (socketError ??= error));
   const send: RespClient["send"] = async (command, ...args) => {
     try {
       const reply = await raceDeadline(
@@ -52,18 +54,19 @@ export async function openClient(
         redis.call(command.toLowerCase(), ...args),
         TIMED_OUT,
       );
-      if (reply === TIMED_OUT) throw new Error("Command timed out");
+      if (reply === TIMED_OUT) throw Object.assign(new Error("Command timed out"), { code: "ETIMEDOUT" });
       return reply;
     } catch (cause) {
       const isReply = cause instanceof Error && cause.name === "ReplyError";
+      const error = isReply ? cause : (socketError ?? cause);
       // The reply to an unknown command repeats the arguments, which may include a password.
-      const detail = ((isReply ? "" : lastError) || messageOf(cause)).replace(/, with args .*/, "");
+      const detail = messageOf(error).replace(/, with args .*/, "");
       const failure = isReply
         ? `rejected ${command === "SENTINEL" ? `SENTINEL ${args[0]}` : command}`
         : "does not respond";
       const hint =
         REPLY_HINTS.find(([pattern]) => pattern.test(detail))?.[1] ??
-        (isReply ? `Check the log of this ${kind}` : connectionHint(detail, tls));
+        (isReply ? `Check the log of this ${kind}` : connectionHint(transportReason(error), tls));
       throw new ClusterduckError("COMMAND_FAILED", `${kind} ${address} ${failure}: ${detail}`, {
         cause,
         hint,
@@ -123,17 +126,22 @@ const REPLY_HINTS: readonly (readonly [RegExp, string])[] = [
   [/Protocol error/, "Another kind of server listens on this port. Sentinel's default port is 26379"],
 ];
 
-function connectionHint(detail: string, tls: TlsOption): string {
-  if (/ENOTFOUND|EAI_AGAIN/.test(detail))
+const TLS_HINTS: Partial<Record<TransportReason, string>> = {
+  certificateExpired: "Renew the expired certificate",
+  certificateRefused: "It requires a client certificate from its CA. Pass --tls-cert FILE and --tls-key FILE",
+  wrongHost:
+    "Unlike Redis, clusterduck verifies host names. Pass --tls-server-name NAME with a name from the certificate",
+};
+
+function connectionHint(reason: TransportReason, tls: TlsOption): string {
+  if (reason === "unknownHost")
     return "The host name does not resolve here. Check it, or run duckctl on a Sentinel's host";
-  if (/ECONNREFUSED/.test(detail)) return "Check the address, and that the Sentinel is running";
-  if (/UNREACH|ETIMEDOUT|timed out/.test(detail))
+  if (reason === "refused") return "Check the address, and that the Sentinel is running";
+  if (reason === "silent")
     return `Check that the process is not stopped, and that no firewall blocks this host${tls === false ? "" : ". A port without TLS does not respond to TLS either"}`;
   if (tls === false) return "If it uses TLS, pass --sentinel-conf FILE, or --tls with --tls-ca FILE";
-  if (/expired/.test(detail)) return "Renew the expired certificate";
-  if (/certificate required/.test(detail))
-    return "It requires a client certificate. Pass --tls-cert FILE and --tls-key FILE";
-  return /altnames|does not match/.test(detail)
-    ? "Unlike Redis, clusterduck verifies host names. Pass --tls-server-name NAME with a name from the certificate"
-    : "Check that this port uses TLS, and that --tls-ca, --tls-cert and --tls-key are correct";
+  return (
+    TLS_HINTS[reason] ??
+    "Check that this port uses TLS, and that --tls-ca, --tls-cert and --tls-key are correct"
+  );
 }

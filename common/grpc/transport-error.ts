@@ -15,6 +15,9 @@ export type TransportReason =
   | "certificateNotYetValid"
   | "unknownIssuer"
   | "wrongPurpose"
+  | "wrongHost"
+  /** The server requires a client certificate, or does not accept ours. */
+  | "certificateRefused"
   | "other";
 
 type TransportFailure = {
@@ -76,12 +79,14 @@ const REASONS: Readonly<Record<string, TransportReason>> = {
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: "unknownIssuer",
   CERT_SIGNATURE_FAILURE: "unknownIssuer",
   INVALID_PURPOSE: "wrongPurpose",
+  ERR_TLS_CERT_ALTNAME_INVALID: "wrongHost",
 };
 
 /** Classifies an error of a socket or an HTTP/2 session. */
 export function transportReason(thrown: unknown): TransportReason {
   const { code = "" } = thrown instanceof Error ? (thrown as NodeJS.ErrnoException) : {};
-  return REASONS[code] ?? "other";
+  // The alert's prefix differs between versions of OpenSSL.
+  return REASONS[code] ?? (/_ALERT_.*(CERTIFICATE|UNKNOWN_CA)/.test(code) ? "certificateRefused" : "other");
 }
 
 /** Whether a call certainly did not reach the server. Such a call can be retried elsewhere, even if it is a write. */

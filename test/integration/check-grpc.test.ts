@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import { test, type TestContext } from "node:test";
-import { Server, ServerCredentials, type ServerUnaryCall, type sendUnaryData } from "@grpc/grpc-js";
+import { Server, ServerCredentials, status, type ServerUnaryCall, type sendUnaryData } from "@grpc/grpc-js";
 import { HealthImplementation } from "grpc-health-check";
 import type { HealthCheck } from "../../agent/checks/check.js";
+import { evaluateCallError } from "../../agent/checks/grpc/grpc-status.js";
 import { createLazyGrpcCheck } from "../../agent/checks/grpc/lazy-check.js";
 import type { JsonObject } from "../../common/config/json.js";
 import { parseAddress } from "../../common/model/address.js";
@@ -171,10 +172,21 @@ test("TLS is verified", async (t) => {
   );
   assert.equal(summary(await run(check(t, port, { tls: { skip_verify: true } }))), "passed");
   assert.equal(summary(await run(check(t, port, { tls: true }))), "failed/tls");
-  assert.equal(
-    summary(await run(check(t, port, { tls: { ...trusted, server_name: "other.test" } }))),
-    "failed/tls",
-  );
+  // Node's message repeats the name, but the error's code decides.
+  for (const name of ["other.test", "EMFILE.test"])
+    assert.equal(
+      summary(await run(check(t, port, { tls: { ...trusted, server_name: name } }))),
+      "failed/tls",
+    );
+});
+
+test("a server's own UNAVAILABLE fails the check, also if its text resembles an error code", () => {
+  const error = Object.assign(new Error("unavailable"), {
+    code: status.UNAVAILABLE,
+    details: "DATABASE ERROR",
+  });
+
+  assert.equal(summary({ ...evaluateCallError(error, ""), latencyMs: 0 }), "failed/notServing");
 });
 
 for (const [bytes, reason, detail] of [

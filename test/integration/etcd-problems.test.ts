@@ -237,7 +237,12 @@ const CASES: Readonly<Record<string, Case>> = {
       [
         ["has expired", { wallMs: Date.now() - 2 * DAY_MS }, /expired/, /^Renew etcd's/],
         ["is not valid yet", { wallMs: Date.now() + DAY_MS }, /not yet valid/, /clock.* certificate again/],
-        ["is for another host", { hosts: ["etcd.test"] }, /altnames/, /^Add .* to etcd's server certificate/],
+        [
+          "is for another host",
+          { hosts: ["etcd.test"] },
+          /certificate/,
+          /^Add .* to etcd's server certificate/,
+        ],
       ] as const
     ).map(([name, options, message, hint]): [string, Case] => [
       `etcd's certificate ${name}`,

@@ -1,4 +1,5 @@
 /** Converts the result of a gRPC health call into an observation without its latency. */
+import { constants } from "node:os";
 import { status as Status, type ServiceError } from "@grpc/grpc-js";
 import { messageOf } from "../../../common/errors.js";
 import type { CheckReason } from "../../../common/model/observation.js";
@@ -53,10 +54,9 @@ export function evaluateCallError(thrown: unknown, service: string): ProbeFindin
 
 /** grpc-js reports the cause of a connection failure only in the message text. */
 function evaluateUnavailable(details: string): ProbeFinding {
-  const code =
-    /\b(?:E[A-Z]{4,}|EAI_[A-Z]+|CERT_[A-Z_]+|UNABLE_TO_[A-Z_]+|ERR_(?:TLS|SSL)_[A-Z_]+|[A-Z_]+_SIGNED_CERT[A-Z_]*)\b/.exec(
-      details,
-    )?.[0];
+  const code = details
+    .match(/\b[A-Z][A-Z_\d]+\b/g)
+    ?.find((word) => word in constants.errno || OTHER_CODES.test(word));
   if (code !== undefined) {
     const { reason, isObserverFault } = reasonOfError(Object.assign(new Error(details), { code }));
     return { outcome: isObserverFault ? "inconclusive" : "failed", reason, detail: details };
@@ -64,11 +64,12 @@ function evaluateUnavailable(details: string): ProbeFinding {
   return { outcome: "failed", reason: reasonOfMessage(details), detail: details };
 }
 
+const OTHER_CODES = /^(ENOTFOUND$|EAI_|CERT_|UNABLE_TO_|ERR_(TLS|SSL)_)|_SIGNED_CERT/;
+/** The words of grpc-js, nghttp2 and OpenSSL. */
 const REASON_OF_MESSAGE: readonly (readonly [pattern: RegExp, reason: CheckReason])[] = [
-  [/certificate has expired/i, "certificateExpiry"],
-  [/certificate|altname|self[- ]signed|\bssl\b|\btls\b/i, "tls"],
+  [/certificate|\bssl\b|\btls\b/i, "tls"],
   [/name resolution failed/i, "dns"],
-  [/protocol error|parse error|wrong version/i, "protocol"],
+  [/protocol error|parse error/i, "protocol"],
   [/connection dropped|connection closed|disconnected|session|goaway|rst_stream|stream/i, "closed"],
 ];
 

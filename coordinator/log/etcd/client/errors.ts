@@ -109,22 +109,20 @@ const TRANSPORT_HINTS: Partial<Record<TransportReason, string>> = {
   notGrpc: `Set coordinator.store.etcd.endpoints to etcd's client URLs (usually port 2379), ${THEN_RESTART}`,
   unknownHost: `Repair name resolution. Or correct coordinator.store.etcd.endpoints, ${THEN_RESTART}`,
   unknownIssuer: `Set coordinator.store.etcd.tls.ca to the CA that issued etcd's certificates, ${THEN_RESTART}`,
+  certificateRefused: `etcd requires a valid client certificate from its CA: set coordinator.store.etcd.tls.cert and key, ${THEN_RESTART}`,
+  wrongHost: "Add the host of each endpoint in coordinator.store.etcd.endpoints to etcd's server certificate",
   certificateExpired: "Renew etcd's server certificate, or correct this host's clock if it is ahead",
   certificateNotYetValid:
     "Correct this host's clock if it is behind. Otherwise issue etcd's server certificate again",
 };
 
-function connectionHint({ reason, message }: TransportError, { tls }: EtcdConfig): string {
+function connectionHint({ reason }: TransportError, { tls }: EtcdConfig): string {
   // etcd just closes a connection that uses the wrong protocol.
   if (reason === "closed" || reason === "notTls") {
     return tls === null
       ? `${CHECK_ETCD_HINT}. If etcd requires TLS, set coordinator.store.etcd.tls, ${THEN_RESTART}`
       : `${CHECK_ETCD_HINT}. If etcd does not use TLS, use http:// endpoints and remove coordinator.store.etcd.tls, ${THEN_RESTART}`;
   }
-  if (/alert .*(certificate|unknown ca)/.test(message))
-    return `etcd requires a valid client certificate from its CA: set coordinator.store.etcd.tls.cert and key, ${THEN_RESTART}`;
-  if (message.includes("altnames"))
-    return "Add the host of each endpoint in coordinator.store.etcd.endpoints to etcd's server certificate";
   return TRANSPORT_HINTS[reason] ?? CHECK_ETCD_HINT;
 }
 
