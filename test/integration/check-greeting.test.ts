@@ -84,6 +84,17 @@ longTest("MariaDB never blocks the host of a tcp check, and its refusals are rep
     await logIn();
   }
 
+  // MariaDB logs each denied login. The advice appears, and following it leaves no denial.
+  const denials = () => sql("show global status like 'Access_denied_errors'").then(({ stdout }) => stdout);
+  const warns = async (checker: HealthCheck) => /set mysql_user/.test(JSON.stringify(await runOnce(checker)));
+  await until(() => warns(plain), "a denied login advises mysql_user");
+  await until(() => warns(check(t, addr, { mysql_user: "app" })), "so does an account with a password");
+  await sql("select sleep(0.5)");
+  const before = await denials();
+  const advised = check(t, addr, { mysql_user: "open" });
+  for (let run = 0; run < 5; run++) assert.equal(await warns(advised), false);
+  assert.equal(await denials(), before);
+
   server.kill("SIGSTOP");
   const hung = await Promise.all(Array.from({ length: 10 }, () => runOnce(plain)));
   await systemClock.sleep(1_500);

@@ -113,7 +113,7 @@ export class GreetingListener {
         if (greeters.has(key)) await this.#wait(ended, signal);
       }
       const finding = greeters.get(key)?.finding ?? PASSED;
-      return finding === PASSED && delaysLogins(key) ? DELAYED : finding;
+      return finding.outcome === "passed" && delaysLogins(key) ? DELAYED : finding;
     };
     return { finish, abandon };
   }

@@ -23,6 +23,14 @@ const HOST_IS_BLOCKED = 1129;
 const HOST_NOT_ALLOWED = 1130;
 const PACKETS_OUT_OF_ORDER = 1156;
 
+/** MariaDB and MySQL 5.7 log every denial. Later versions log a deprecation warning for some client hosts, chosen at random. */
+const DENIED: ProbeFinding = {
+  outcome: "passed",
+  warnings: [
+    "MySQL denies the check's logins, which can fill its error log. Create an account without a password or privileges, and set mysql_user in the check",
+  ],
+};
+
 /** Logs in as `user` without a password, and quits if the server accepts that. */
 export function readMysql(received: Buffer, user: string): Reading {
   if (received.length <= HEADER_BYTES) return "incomplete";
@@ -65,7 +73,7 @@ function findingOfLogin(payload: Buffer): ProbeFinding {
   // The responses of MariaDB and MySQL to a PROXY header that they do not accept.
   if (code === HOST_NOT_ALLOWED || code === PACKETS_OUT_OF_ORDER)
     return { outcome: "failed", reason: "protocol", detail };
-  return PASSED;
+  return DENIED;
 }
 
 function errorOf(payload: Buffer): { readonly code: number; readonly message: string } {
