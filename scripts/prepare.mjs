@@ -4,11 +4,11 @@
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 import { removeLinkToTemporaryClone } from "./git-install.mjs";
-import { hasApt } from "./programs/find.mjs";
+import { findCommand, hasApt } from "./programs/find.mjs";
 import { installPrograms } from "./programs/install.mjs";
 import { isRoot, testPrograms } from "./programs/table.mjs";
 import { downloadForPackageTests } from "./package-test-downloads.mjs";
@@ -21,6 +21,7 @@ const purpose = process.argv[2] ?? "";
 if (!PURPOSES.includes(purpose)) fail(`usage: node scripts/prepare.mjs ${PURPOSES.join("|")}`);
 
 requireNode();
+if (purpose === "start" || purpose.startsWith("test")) requireLinux();
 // Only test-all includes the large downloads of the packaging tests.
 if (purpose === "test-long" || purpose === "test-all") {
   await installPrograms(testPrograms(true));
@@ -35,7 +36,19 @@ if (purpose.startsWith("pack") || !isBuilt()) await build();
 else run(process.execPath, ["bin/write-code-cache.js"]);
 if (purpose === "test") await installPrograms(testPrograms(false));
 // The demo runs without these programs, and explains how to install them.
-if (purpose === "start" && isRoot && hasApt()) await installPrograms(["redis-server", "haproxy"]);
+if (purpose === "start" && isRoot && hasApt()) {
+  const hasValkey = findCommand(["valkey-server"], process.env["PATH"]?.split(delimiter)) !== null;
+  await installPrograms(hasValkey ? ["haproxy"] : ["redis-server", "haproxy"]);
+}
+
+function requireLinux() {
+  if (process.platform === "linux") return;
+  const linux =
+    process.platform === "win32" ? "WSL 2 (wsl --install)" : "a Linux virtual machine or container";
+  fail(
+    `clusterduck needs Linux, and this system is ${process.platform}\n  Clone the repository inside ${linux}, and run this command there`,
+  );
+}
 
 function requireNode() {
   const [major = 0, minor = 0] = process.versions.node.split(".").map(Number);

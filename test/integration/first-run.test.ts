@@ -1,14 +1,15 @@
 /** The `npm start` demo works from any clone path, and while another demo is running. */
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, readdirSync } from "node:fs";
+import { cpSync, mkdirSync, readFileSync, readdirSync, symlinkSync } from "node:fs";
 import { createServer } from "node:net";
 import { dirname, join } from "node:path";
+import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { Redis } from "ioredis";
 
-import { atEnd } from "../support/at-end.js";
+import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { DEMO_PORTS, makeClone, startDemo } from "../support/demo.js";
 import type { Demo } from "../support/demo.js";
 import { longTest } from "../support/effort.js";
@@ -107,6 +108,40 @@ longTest("the demo starts cleanly after a run with other ports and programs", as
     assert.match(await textFrom(web), /^Hello from/);
     await demo.stop();
     assert.equal(demo.saidLater(), "");
+  }
+});
+
+longTest("the demo uses Valkey if Redis is not installed", async (t) => {
+  const place = await makeClone(t, await freePortRange(DEMO_PORTS));
+  const path = join(place.folder, "bin");
+  mkdirSync(path);
+  for (const name of ["valkey-server", "haproxy"] as const) symlinkSync(needProgram(name), join(path, name));
+
+  const demo = await startDemo(t, place, path);
+
+  assertOnlyGreets(demo);
+  assert.doesNotMatch(demo.said, /Not installed|redis-(cli|server)/);
+  assert.match(demo.said, /valkey-cli -p [^]* valkey-server .* # it rejoins/);
+  const [, pid = ""] = /kill -9 (\d+) +# a replica is promoted/.exec(demo.said) ?? assert.fail(demo.said);
+  process.kill(Number(pid), "SIGKILL");
+  assert.equal(await connect(t, demo).set("after", "1"), "OK");
+});
+
+test("on another operating system, npm start and npm test stop before they install anything", async (t) => {
+  const clone = await temporaryFolder(t);
+  cpSync("scripts", join(clone, "scripts"), { recursive: true });
+  for (const [platform, purpose, advice] of [
+    ["darwin", "start", /needs Linux.*\n.*virtual machine/],
+    ["win32", "test", /needs Linux.*\n.*WSL/],
+  ] as const) {
+    const pretend = `data:text/javascript,Object.defineProperty(process, "platform", { value: "${platform}" })`;
+    const args = ["--import", pretend, "scripts/prepare.mjs", purpose];
+
+    const { status, stderr } = spawnSync(process.execPath, args, { cwd: clone, encoding: "utf8" });
+
+    assert.equal(status, 1);
+    assert.match(stderr, advice);
+    assert.doesNotMatch(stderr, /Installing/);
   }
 });
 

@@ -22,7 +22,7 @@ export type Example = {
   readonly folder: string;
   readonly ports: ExamplePorts;
   readonly web: readonly ExampleService[];
-  /** The Redis servers. Empty if redis-server is not installed. */
+  /** The Redis servers. Empty if neither Redis nor Valkey is installed. */
   readonly redis: readonly ExampleService[];
   readonly hasProxy: boolean;
   readonly stop: () => Promise<void>;
@@ -55,7 +55,7 @@ export async function startExample(root: string, env: Environment): Promise<Exam
   const source = join(root, "examples", "first-run");
   const folder = ensureExampleFolder(root, env);
   const programs = {
-    redis: findProgram("redis-server", env["PATH"]),
+    redis: findProgram("redis-server", env["PATH"]) ?? findProgram("valkey-server", env["PATH"]),
     haproxy: findProgram("haproxy", env["PATH"]),
   };
   const services: ExampleService[] = [];

@@ -104,14 +104,16 @@ function killWebServerExercise(victim: ExampleService, { hasProxy, ports }: Demo
 }
 
 function killPrimaryExercise(primary: ExampleService, { hasProxy, ports }: Demo, duckctl: string): Exercise {
-  const write: Row = [`redis-cli -p ${ports.front.redis} SET hello world`, "the new primary accepts writes"];
+  const server = basename(primary.command[0]);
+  const client = server.replace("-server", "-cli");
+  const write: Row = [`${client} -p ${ports.front.redis} SET hello world`, "the new primary accepts writes"];
   return {
     title: "Kill the Redis primary",
     steps: [
       [`kill -9 ${primary.process.pid ?? ""}`, "a replica is promoted"],
       ...(hasProxy ? [write] : []),
       [`${duckctl} failovers show`, "shows each step of the failover"],
-      [restartCommand(basename(primary.command[0]), primary, "> /dev/null"), "it rejoins as a replica"],
+      [restartCommand(server, primary, "> /dev/null"), "it rejoins as a replica"],
     ],
   };
 }
