@@ -135,6 +135,8 @@ test("an untrusted certificate without a name or with a malformed address is ref
     const [headers] = (await once(call.end(Buffer.alloc(5)), "response")) as [IncomingHttpHeaders];
 
     assert.equal(headers["grpc-status"], String(status.UNAUTHENTICATED), oddity);
+    // The server soon resets a refused connection.
+    session.destroy();
   }
 });
 

@@ -58,9 +58,11 @@ test("a primary does not wait for a leader once its replicas have gone", async (
   const replica = await attachReplica(t, server);
 
   const stopping = stopOf(t, server, { timeout: "1m" }, [hung, follower, follower]);
-  await replica.stop();
 
-  await assert.rejects(stopping, { code: "CONFLICT", message: /has no replica/ });
+  await Promise.all([
+    assert.rejects(stopping, { code: "CONFLICT", message: /has no replica/ }),
+    replica.stop(),
+  ]);
 });
 
 test("a primary waits for an election, but for coordinators that are down only with --timeout", async (t) => {
