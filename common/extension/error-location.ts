@@ -3,8 +3,12 @@ import { dirname, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { tryOr } from "../errors.js";
 
-/** A stack frame, or the `FILE:LINE` that Node.js prints above a syntax error. */
-const POSITION = /^(?: {4}at (?:async |[^(\n]{1,200}\()?)?((?:file:|\/)[^:\n]+):(\d+)(?::\d+\)?)?$/gm;
+/**
+ * A stack frame, or the `FILE:LINE` that Node.js prints above a syntax error.
+ * `importModule` is the launcher's frame, which newer Node.js versions list in an error of loading.
+ */
+const POSITION =
+  /^(?: {4}at (?!importModule )(?:async |[^(\n]{1,200}\()?)?((?:file:|\/)[^:\n]+):(\d+)(?::\d+\)?)?$/gm;
 
 /** A bundle's frames have no path. This folder's appear when clusterduck runs from its sources. */
 const OWN_FOLDER = dirname(fileURLToPath(import.meta.url));

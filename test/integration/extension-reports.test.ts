@@ -48,6 +48,11 @@ agent:
     assert.match(program.text(), /agent\.extensions\.own: .* own\.mjs:2: /);
   }
 
+  writeFileSync(module, 'import "./absent.mjs";');
+  const program = runProgram("duck-agent", ["validate", "-c", file]);
+  assert.equal(await program.ended, 2);
+  assert.doesNotMatch(program.text(), /\.js:\d/, "the position is never in clusterduck's own code");
+
   rmSync(module);
   const absent = await validate();
   assert.equal(absent.code, 0);
