@@ -46,7 +46,7 @@ process.on("SIGTERM", () => {
 process.on("exit", reportExit);
 process.on("uncaughtException", (error) => {
   console.error(error);
-  sendToParent({ kind: "broken", error: messageOf(error), stack: stackOf(error) }, () => process.exit(1));
+  sendToParent({ kind: "broken", error: describeError(error), stack: stackOf(error) }, () => process.exit(1));
 });
 
 const exported = await loadModule(modulePath).catch((thrown: unknown) => {
@@ -84,7 +84,7 @@ async function handleCall(call: ModuleCall): Promise<void> {
   const result = await execute(call, state).catch((thrown: unknown): ModuleResult => {
     // Print the stack for the module's author.
     console.error(thrown);
-    const error = messageOf(thrown);
+    const error = describeError(thrown);
     return state.isRunning && !isModuleBug(thrown)
       ? { kind: "failed", error, code: codedCauseOf(thrown)?.code }
       : { kind: "failed", error: withLocation(error, stackOf(thrown), modulePath), isBug: true };
@@ -108,14 +108,23 @@ async function execute(
   if (wish === "options") return { kind: "done", value: null };
   state.isRunning = true;
   const value = await extension[verb](subject, { options: parsedOptions, signal: state.abort.signal });
-  const warning = part === "check" ? misleadingResultWarning(value) : undefined;
-  return { kind: "done", value: (value ?? null) as JsonValue, warning };
+  if (part === "proxyKind") return { kind: "done", value: (value ?? null) as JsonValue };
+  if (part === "action") return { kind: "done", value: null };
+  // The rest of the value may not be JSON, such as the response object of an HTTP client.
+  const { degraded, role } = (value ?? {}) as JsonObject;
+  return { kind: "done", value: { degraded, role } as JsonValue, warning: misleadingResultWarning(value) };
 }
 
 /** Exit listeners run inside `process.exit`, so the stack shows its caller. */
 function reportExit(code: number): void {
   const error = `it exited with code ${code} before it finished`;
   sendToParent({ kind: "broken", error, stack: stackOf(new Error()) });
+}
+
+/** `fetch` throws the same TypeError for most failures. Only its cause says what happened. */
+function describeError(thrown: unknown): string {
+  const hasCause = thrown instanceof TypeError && thrown.cause instanceof Error;
+  return hasCause ? `${messageOf(thrown)}: ${messageOf(thrown.cause)}` : messageOf(thrown);
 }
 
 /** Includes the cause's stack, because an error of `fetch` may have no frames. */

@@ -143,6 +143,15 @@ longTest("a result that looks like a failure passes with a warning", async (t) =
     assert.equal(await resultOf(t, running(`return ${value}`)), "passed");
 });
 
+longTest("a result that is not JSON, such as a client's response, passes", async (t) => {
+  for (const body of ["const response = {}; response.request = { response }; return response", "return 1n"])
+    assert.equal(await resultOf(t, running(body)), "passed");
+});
+
+longTest("an error of fetch includes its cause", async (t) => {
+  assert.match(await resultOf(t, running("await fetch(`http://${addr}`)"), await freePort()), /ECONNREFUSED/);
+});
+
 longTest("a check's captured output is bounded, and has nothing of concurrent checks", async (t) => {
   const body =
     "for (let i = 0; i < 9; i++) { console.log(String(port).repeat(999)); await new Promise((go) => setTimeout(go, 5)) }";

@@ -135,3 +135,12 @@ longTest("a module can start a worker thread within its memory limit", async (t)
 
   assert.equal(outcome.error, "");
 });
+
+longTest("an action succeeds whatever it returns", async (t) => {
+  const outcome = await run(
+    t,
+    action("const response = {}; response.request = { response }; return response"),
+  );
+
+  assert.equal(outcome.error, "");
+});
