@@ -69,11 +69,11 @@ export function createModuleCheck(context: CheckContext, clock: Clock = systemCl
 function toObservation(response: HostResult, name: string, latencyMs: number): Observation {
   if (response.kind === "done") {
     const { degraded } = (response.value ?? {}) as { readonly degraded?: unknown };
-    if (response.warning !== undefined)
-      return { outcome: "passed", warnings: [`extension "${name}": ${response.warning}`], latencyMs };
-    return typeof degraded === "string"
-      ? { outcome: "degraded", reason: "mismatch", detail: degraded, latencyMs }
-      : { outcome: "passed", latencyMs };
+    if (typeof degraded === "string")
+      return { outcome: "degraded", reason: "mismatch", detail: degraded, latencyMs };
+    return response.warning === undefined
+      ? { outcome: "passed", latencyMs }
+      : { outcome: "passed", warnings: [`extension "${name}": ${response.warning}`], latencyMs };
   }
   const detail = response.error;
   if (response.kind === "broken" || response.isBug === true)

@@ -11,6 +11,8 @@ const LOAD_TIMEOUT_MS = 30_000;
 const HANG_MS = 1_000;
 /** The restart delay. It doubles with each exit until the module answers a call again. */
 const RESTARTS = { firstMs: 500, maxMs: 30_000 };
+/** How long the results after a restart warn about the crash. */
+const CRASH_WARNING_MS = 60_000;
 /** How much of the end of the output is kept, to explain an exit. */
 const OUTPUT_BYTES = 4 * 1024;
 /** The longest Node.js timer, about 24 days. The module's process is restarted after that. */
@@ -57,6 +59,8 @@ export class ModuleHost {
   #running: ModuleProcess | null = null;
   #lastCallId = 0;
   #lastError = "";
+  /** Whether the last process exited by itself after it had loaded, perhaps between calls. */
+  #hasCrashed = false;
   #isClosed = false;
 
   constructor(path: string, env: Readonly<Record<string, string>>, clock: Clock, logger?: Logger) {
@@ -116,7 +120,10 @@ export class ModuleHost {
       signal: running.abort.signal,
       logger: this.#logger,
       onMessage: (message, channel) => this.#onMessage(message, channel),
-    }).then(({ error }) => this.#onExit(running.exitReason || error));
+    }).then(({ command, error }) => {
+      this.#hasCrashed = command.kind === "exited" && running.channel !== null;
+      this.#onExit(running.exitReason || error);
+    });
   }
 
   #onMessage(message: Exclude<FromModule, { kind: "broken" }>, channel: ModuleChannel): void {
@@ -134,8 +141,15 @@ export class ModuleHost {
         return;
       case "answer":
         this.#supervisor.resetCrashes();
-        this.#settle(message.id, message.answer);
+        this.#settle(message.id, this.#withCrashWarning(message.answer));
     }
+  }
+
+  /** A check that does not await its promise passes, and crashes later. No call would report that error. */
+  #withCrashWarning(result: ModuleResult): ModuleResult {
+    const uptimeMs = this.#clock.monotonicMs() - (this.#running?.startedAtMs ?? 0);
+    if (result.kind !== "done" || !this.#hasCrashed || uptimeMs > CRASH_WARNING_MS) return result;
+    return { ...result, warning: `it was restarted after a crash: ${this.#lastError}` };
   }
 
   #ping(id: number, pingAfterMs: number): void {

@@ -152,6 +152,17 @@ longTest("an error of fetch includes its cause", async (t) => {
   assert.match(await resultOf(t, running("await fetch(`http://${addr}`)"), await freePort()), /ECONNREFUSED/);
 });
 
+longTest("a crash after the check has returned causes a warning", async (t) => {
+  const check = (await install(t, running('setTimeout(() => Promise.reject(new Error("not awaited")), 50)')))(
+    1,
+  );
+
+  await until(async () => {
+    const seen = await runOnce(check, 60_000);
+    return seen.outcome === "passed" && /crash: own\.mjs:3: not awaited$/.test(seen.warnings?.[0] ?? "");
+  }, "a result has the warning");
+});
+
 longTest("a check's captured output is bounded, and has nothing of concurrent checks", async (t) => {
   const body =
     "for (let i = 0; i < 9; i++) { console.log(String(port).repeat(999)); await new Promise((go) => setTimeout(go, 5)) }";
