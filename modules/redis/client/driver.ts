@@ -242,16 +242,26 @@ export class RedisDriver {
 
   /** Like `dropClients`, but spares clusterduck's own connections, such as a running backup. False if it may not list them. */
   async dropApplicationClients(): Promise<boolean> {
-    const list = await this.#send("CLIENT", "LIST", "TYPE", "normal").catch(() => null);
-    if (typeof list !== "string") return false;
-    const filters = list
-      .split("\n")
-      .filter((line) => line.startsWith("id=") && !line.includes(` name=${CLIENT_NAME} `))
-      .map((line) => ["ID", line.slice("id=".length, line.indexOf(" "))]);
+    const clients = await this.applicationClients();
+    if (clients === null) return false;
+    const filters = clients.map((line) => ["ID", line.slice("id=".length, line.indexOf(" "))]);
     await Promise.all(
       [...filters, ["TYPE", "pubsub"]].map((filter) => this.#send("CLIENT", "KILL", ...filter).catch(ignore)),
     );
     return true;
+  }
+
+  /** The lines of CLIENT LIST, without subscribers and clusterduck's own connections. Null if it may not list them. */
+  async applicationClients(): Promise<readonly string[] | null> {
+    const list = await this.#send("CLIENT", "LIST", "TYPE", "normal").catch(() => null);
+    if (typeof list !== "string") return null;
+    return list
+      .split("\n")
+      .filter((line) => line.startsWith("id=") && !line.includes(` name=${CLIENT_NAME} `));
+  }
+
+  async commandStats(): Promise<InfoFields> {
+    return parseInfo(String(await this.#send("INFO", "commandstats")));
   }
 
   /** Writes the role to the configuration file. Best effort: a server may have no file. */
@@ -273,7 +283,7 @@ export class RedisDriver {
 
   /** Whether `persistConfig` should be repeated now, because the configuration file may be outdated. */
   isRewriteDue(): Promise<boolean> {
-    return this.#rewrites.isDue(async () => parseInfo(String(await this.#send("INFO", "commandstats"))));
+    return this.#rewrites.isDue(() => this.commandStats());
   }
 
   /** This connection as the server sees it. */

@@ -4,6 +4,7 @@ import { Redis } from "ioredis";
 
 import { systemClock } from "../../../../common/async/clock.js";
 import { silentLogger } from "../../../../common/logging/logger.js";
+import { CLIENT_NAME } from "../../../../common/redis/resp/connection.js";
 import { atEnd } from "../../../../test/support/at-end.js";
 import { aServer, aView } from "../../../../test/support/failover-views.js";
 import { startRedis } from "../../../../test/support/redis-server.js";
@@ -39,6 +40,19 @@ test("a client that never leaves disturbs the readers less and less", async (t) 
   assert.ok(seconds.filter((second) => second > 600).length <= 3, seconds.join());
 });
 
+test("the writes of a health check disconnect no reader", async (t) => {
+  assert.deepEqual(await disconnectSeconds(t, { hasWritingCheck: true }), []);
+});
+
+test("a client that writes is told from a health check that sends the same command", async (t) => {
+  const writes = (second, count) => second >= 1_800 && count === 0;
+
+  const seconds = await disconnectSeconds(t, { hasWritingCheck: true, writes });
+
+  assert.equal(seconds.length, 1);
+  assert.ok(seconds[0] >= 1_800 && seconds[0] <= 1_815, `${seconds[0]}`);
+});
+
 test("a former primary that stays fenced loses its idle clients", async (t) => {
   assert.equal((await disconnectSeconds(t, { replicaof: FENCED })).length, 1);
 });
@@ -67,8 +81,11 @@ async function disconnectSeconds(t, scene) {
   // An error from before the watch, such as one during the switchover.
   await assert.rejects(client.set("key", "1"), /READONLY/);
   const [, runId] = /run_id:(\w+)/.exec(await client.info());
+  const check = new Redis(port, "127.0.0.1", { connectionName: CLIENT_NAME }).on("error", () => undefined);
+  atEnd(t, () => check.disconnect());
+  const checks = scene.hasWritingCheck ? ", health_checks: [{type: basic, commands: [[SET, x, y]]}]" : "";
   const replica = new ScriptedState(
-    `{cache: {type: redis, failover: ${failover}, nodes: ["${addr}", "127.0.0.1:1"]}}`,
+    `{cache: {type: redis, failover: ${failover}, nodes: ["${addr}", "127.0.0.1:1"]${checks}}}`,
   );
   replica.decide("cache/127.0.0.1:1", primary, { role: "primary" });
   const stop = new AbortController();
@@ -78,6 +95,7 @@ async function disconnectSeconds(t, scene) {
     const current = await client.client("ID");
     if (current !== id) seconds.push(second);
     [second, id] = [second + durationMs / 1_000, current];
+    if (scene.hasWritingCheck) await assert.rejects(check.set("x", "y"), /READONLY/);
     if (scene.writes?.(second, seconds.length)) await assert.rejects(client.set("key", "1"));
     if (second > HOUR) stop.abort();
   };

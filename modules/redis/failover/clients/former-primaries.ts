@@ -78,7 +78,9 @@ export async function watchFormerPrimary(
       [last, changedMs, backoff] = [sample, nowMs, { untilMs: 0, nextMs: PAUSE.minMs }];
     // Subscribers and readers cause no error, and a server that stays fenced never gets their data.
     const hasStrays: boolean =
-      last === null ? sample.role === "fenced" : sample.rejectedWrites > last.rejectedWrites;
+      last === null
+        ? sample.role === "fenced"
+        : sample.rejectedWrites > last.rejectedWrites && (await clients.hasWriter());
     if (!hasStrays) last = sample;
     if (!hasStrays || nowMs < backoff.untilMs || !(await clients.disconnect())) continue;
     backoff = { untilMs: nowMs + backoff.nextMs, nextMs: 2 * backoff.nextMs };

@@ -2,10 +2,15 @@
  * Clients that connect to a former primary after it has closed its connections, because a Sentinel port, DNS or a proxy
  * was behind. Many of them look for the primary only when their connection closes.
  */
+import { isWriteCommand } from "../../../../agent/checks/redis/write-pause.js";
 import type { Clock } from "../../../../common/async/clock.js";
+import { basicOptions } from "../../../../common/config/checks/basic.js";
+import type { CheckConfig } from "../../../../common/config/checks/index.js";
 import { numericAddrOf } from "../../../../common/model/address.js";
 import type { NodeRef } from "../../../../common/model/node.js";
 import { TIMING } from "../../../../common/model/redis/failover-timing.js";
+import { commandCounts } from "../../../../common/redis/info-text.js";
+import type { InfoFields } from "../../../../common/redis/info-text.js";
 import { parseStatus } from "../../../../common/redis/status.js";
 import type { ServerStatus } from "../../../../common/redis/status.js";
 import type { Replica } from "../../../../coordinator/replica/replica.js";
@@ -36,6 +41,7 @@ export class StrayClients {
   readonly #routes: Record<string, string> = {};
   #clientCount = 0;
   #isBackingUp = false;
+  #commandStats: InfoFields | null = null;
 
   constructor(node: NodeRef, options: StrayClientsOptions) {
     const { replica, clock } = options;
@@ -80,6 +86,20 @@ export class StrayClients {
     };
   }
 
+  /**
+   * Whether an application has caused the newly rejected writes of a `sample`. Health checks that write are rejected
+   * too. The proof is then a client whose last command is one that has caused errors since the previous call.
+   */
+  async hasWriter(): Promise<boolean> {
+    if (!clusterConfig(this.#options.replica.state, this.#node.cluster)?.checks.some(mayWrite)) return true;
+    const [before, stats] = [this.#commandStats, await this.#driver.commandStats().catch(() => null)];
+    this.#commandStats = stats;
+    if (before === null || stats === null || this.#clientCount > LISTED_CLIENTS_MAX) return false;
+    const clients = (await this.#driver.applicationClients()) ?? [];
+    const commands = clients.map((line) => / cmd=(\S+)/.exec(line)?.[1] ?? "");
+    return commands.some((command) => errorsOf(stats, command) > errorsOf(before, command));
+  }
+
   /** Call it right after a `sample` that was not null. Resolves to false if that would have ended a backup. */
   async disconnect(): Promise<boolean> {
     if (this.#clientCount <= LISTED_CLIENTS_MAX && (await this.#driver.dropApplicationClients())) return true;
@@ -90,4 +110,16 @@ export class StrayClients {
   close(): void {
     this.#driver.close();
   }
+}
+
+function mayWrite({ type, options }: CheckConfig): boolean {
+  if (type !== "basic") return type === "exec" || type === "module";
+  const commands = basicOptions.shape.commands.safeParse(options["commands"]).data ?? [];
+  return commands.some((each) => isWriteCommand((Array.isArray(each) ? each : each.command)[0] ?? ""));
+}
+
+/** A script or transaction with a rejected write counts as failed. */
+function errorsOf(stats: InfoFields, command: string): number {
+  const { failed, rejected } = commandCounts(stats, command);
+  return failed + rejected;
 }
