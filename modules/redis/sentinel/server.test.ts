@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { connect } from "node:net";
+import { connect, createServer } from "node:net";
 import { test } from "node:test";
 import { Redis } from "ioredis";
 
@@ -86,6 +86,64 @@ test("without a quorum, a primary that hangs is down after down_after, and subsc
   assert.deepEqual(ofPrimary().slice(0, 2), ["+sdown", "-sdown"]);
 });
 
+test("without a quorum, a primary is named again although the link to it is stuck", async (t) => {
+  const { tier, address, clusters, groupsOf } = await start(t);
+  const sockets = [];
+  // After a partition, TCP can take two minutes to retransmit on a connection that was open.
+  const server = createServer((socket) => {
+    socket.on("error", () => undefined);
+    if (sockets.push(socket) > 1) socket.on("data", () => socket.write("-NOAUTH\r\n"));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  atEnd(t, () => void [server.close(), sockets.forEach((socket) => socket.destroy())]);
+  clusters.update(groupsOf(server.address()));
+  tier.usable = 1;
+
+  await until(async () => (await address()) === undefined, "the primary is withheld");
+
+  await until(async () => (await address()) !== undefined, "the primary is named", 20_000);
+});
+
+test("without a quorum or health checks, a primary that has been demoted is withheld", async (t) => {
+  const { primary, replica, address, tier } = await start(t);
+  const server = clientOf(t, primary.port);
+  await clientOf(t, replica.port).config("SET", "repl-diskless-sync-delay", "0");
+  await server.replicaof("127.0.0.1", replica.port);
+  await until(async () => /master_link_status:up/.test(await server.info()), "it replicates");
+  tier.usable = 1;
+
+  assert.equal(await address(), undefined);
+
+  await server.replicaof("NO", "ONE");
+  await until(async () => (await address()) === primary.addr, "it is named again");
+});
+
+test("an election right after a failover does not withhold the new primary", async (t) => {
+  const { primary, replica, address, tier, clusters, groupsOf } = await start(t, 1_024, {});
+  const [group] = groupsOf(replica, primary);
+  const checkAsReplica = () => {
+    const info = { isPrimary: false, isLinkUp: true, announcedAs: null };
+    const progress = { repliedAtMs: systemClock.monotonicMs() };
+    clusters.update([{ ...group, downAfterMs: 60_000, primary: { ...group.primary, info, progress } }]);
+  };
+  tier.usable = 1;
+
+  checkAsReplica();
+
+  assert.equal(await address(), replica.addr, "the last check predates the promotion");
+  checkAsReplica();
+  assert.equal(await address(), undefined);
+});
+
+test("a client that closes its side after the request, as netcat does, gets the reply", async (t) => {
+  const { port, tier } = await start(t);
+  tier.usable = 1;
+
+  const reply = await connect(port, "127.0.0.1").end("SENTINEL master cache\r\nPING\r\n").toArray();
+
+  assert.match(reply.join(""), /\bflags\b.*\+PONG\r\n$/s);
+});
+
 test("a failover between a client's query and its subscription is announced to that client only", async (t) => {
   const { primary, replica, address, client, port, switchOver } = await start(t);
   const messagesOf = async (subscriber) => {
@@ -142,7 +200,7 @@ test("thousands of clients from one address are served, and the first one beyond
 });
 
 /** The committed view calls both servers healthy, whatever happens to them. */
-async function start(t, openFiles = 1_024) {
+async function start(t, openFiles = 1_024, operations = null) {
   const [primary, replica] = await Promise.all([startRedis(), startRedis()]);
   atEnd(t, () => Promise.all([primary.stop(), replica.stop()]));
   const groupsOf = (...servers) => {
@@ -156,7 +214,7 @@ async function start(t, openFiles = 1_024) {
     config: { listen: { host: "127.0.0.1", port: 0 }, username: null, passwordFile: null, tls: null },
     clusters,
     tier: () => tier,
-    operations: null,
+    operations,
     capacity: new PortCapacity(openFiles, systemClock, logger),
     clock: systemClock,
   });
@@ -170,7 +228,8 @@ async function start(t, openFiles = 1_024) {
   const address = async (from = client) =>
     (await from.call("SENTINEL", "get-master-addr-by-name", "cache"))?.join(":");
   const switchOver = () => clusters.update(groupsOf(replica, primary));
-  return { primary, replica, port: sentinel.port, client, tier, flags, address, switchOver, linesOf };
+  const { port } = sentinel;
+  return { primary, replica, port, client, tier, clusters, groupsOf, flags, address, switchOver, linesOf };
 }
 
 function clientOf(t, port) {

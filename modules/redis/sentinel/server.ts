@@ -106,10 +106,14 @@ export async function startSentinel(options: SentinelOptions): Promise<SentinelS
       client.isClosing = true;
       send(socket, client, [{ error: `ERR Protocol error: ${problem}` }]);
     };
+    let replied: Promise<unknown> = Promise.resolve();
+    // Tools such as netcat close their side after the request, and wait for the reply.
+    socket.allowHalfOpen = true;
+    socket.once("end", () => void replied.then(() => socket.end()));
     socket.on("data", (bytes) => {
       // Back pressure: pipelined commands run in order, and reading resumes after the last one.
       socket.pause();
-      onData(bytes).then(
+      replied = onData(bytes).then(
         () => socket.resume(),
         (thrown: unknown) => socket.destroy(thrown as Error),
       );

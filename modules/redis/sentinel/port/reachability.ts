@@ -3,7 +3,7 @@
  *
  * With a quorum, it flags only a server that has just exited. node-redis asks within milliseconds of a crash, before any
  * decision, and version 5 then waits forever for a server that has no flag. Without a quorum the committed view may be
- * stale, so a server that the port cannot reach is down.
+ * stale, so a server that the port cannot reach is down, and so is a primary that has been demoted.
  */
 import type { Clock } from "../../../../common/async/clock.js";
 import { repeatEvery } from "../../../../common/async/repeat.js";
@@ -37,14 +37,20 @@ export class Reachability {
   readonly #watched = new Map<string, Map<string, Watched>>();
   /** The clusters that have a fault, each with the function that stops its rechecks. */
   readonly #rechecks = new Map<string, () => void>();
+  /** When the port learned of each cluster's last failover. Earlier observations show the new primary as a replica. */
+  readonly #switchedAtMs = new Map<string, number>();
   readonly #unsubscribe: () => void;
   readonly refreshProgress: KnownClusters["refreshProgress"];
 
   constructor(options: Options) {
-    const { clusters } = options;
+    const { clusters, clock } = options;
     this.#options = options;
     this.refreshProgress = clusters.refreshProgress;
-    this.#unsubscribe = clusters.onChange(() => this.#keepOnly(clusters.all));
+    this.#unsubscribe = clusters.onChange((events) => {
+      for (const event of events)
+        if (event.kind === "switched") this.#switchedAtMs.set(event.to.name, clock.monotonicMs());
+      this.#keepOnly(clusters.all);
+    });
   }
 
   get all(): readonly MasterGroup[] {
@@ -115,14 +121,17 @@ export class Reachability {
       if (link.state !== "unreachable") await opened;
       return link.state === "exited" ? "exited" : undefined;
     }
-    const opened = link.open();
-    if (fault?.kind !== "unreachable") await opened;
-    const isDemoted =
+    const probed = link.probe();
+    if (fault?.kind !== "unreachable") await probed;
+    const checkedAtMs = instance.progress?.repliedAtMs ?? -Infinity;
+    const isCheckedReplica =
       hasOwnChecks &&
-      instance === group.primary &&
       instance.info?.isLinkUp === true &&
-      clock.monotonicMs() - (instance.progress?.repliedAtMs ?? -Infinity) < group.downAfterMs;
-    return link.state !== "accepted" || link.ping() > group.downAfterMs || isDemoted
+      clock.monotonicMs() - checkedAtMs < group.downAfterMs;
+    const replicaAtMs = Math.max(link.replicaAtMs, isCheckedReplica ? checkedAtMs : -Infinity);
+    const isDemoted =
+      instance === group.primary && replicaAtMs > (this.#switchedAtMs.get(group.name) ?? -Infinity);
+    return link.state !== "accepted" || link.silentMs > group.downAfterMs || isDemoted
       ? "unreachable"
       : undefined;
   }
