@@ -53,6 +53,14 @@ test("a client that writes is told from a health check that sends the same comma
   assert.ok(seconds[0] >= 1_800 && seconds[0] <= 1_815, `${seconds[0]}`);
 });
 
+test("a new leader disconnects a client within 11 s, however long ago the failover was", async (t) => {
+  const scene = { hasWritingCheck: true, writes: (_second, count) => count === 0, replacedAtMs: 0 };
+
+  const seconds = await disconnectSeconds(t, scene);
+
+  assert.ok(seconds[0] <= 11, seconds.join());
+});
+
 test("a former primary that stays fenced loses its idle clients", async (t) => {
   assert.equal((await disconnectSeconds(t, { replicaof: FENCED })).length, 1);
 });
@@ -108,7 +116,7 @@ async function disconnectSeconds(t, scene) {
         aView([{ ...known, attempts: { ...known.attempts, isBackingUp: second < backupSeconds } }]),
       clock: { ...systemClock, sleep, monotonicMs: () => second * 1_000 },
       logger: silentLogger,
-      replacedAtMs: Date.now(),
+      replacedAtMs: scene.replacedAtMs ?? Date.now(),
       signal: stop.signal,
     },
   );

@@ -61,10 +61,12 @@ export async function watchFormerPrimary(
   let changedMs = clock.monotonicMs() - Math.max(0, clock.wallMs() - options.replacedAtMs);
   /** The last sample that needed no disconnect. */
   let last: StraySample | null = null;
-  let wasAway = false;
+  let [isFirst, wasAway] = [true, false];
   let backoff = { untilMs: 0, nextMs: PAUSE.minMs };
   while (!signal.aborted && replica.state.nodes.has(nodeKey({ cluster, addr }))) {
-    const pauseMs = (clock.monotonicMs() - changedMs) * PAUSE.share;
+    // The first sample is only the baseline, so it does not wait long.
+    const pauseMs = isFirst ? 0 : (clock.monotonicMs() - changedMs) * PAUSE.share;
+    isFirst = false;
     await clock.sleep(Math.min(PAUSE.maxMs, Math.max(PAUSE.minMs, pauseMs)), signal);
     // Without a working primary, the clients have nowhere to go.
     if (signal.aborted || currentPrimary(replica.state, cluster)?.isServing !== true) continue;
@@ -76,11 +78,10 @@ export async function watchFormerPrimary(
     if (sample === null || signal.aborted) continue;
     if (last !== null && (sample.runId !== last.runId || sample.role !== last.role))
       [last, changedMs, backoff] = [sample, nowMs, { untilMs: 0, nextMs: PAUSE.minMs }];
+    const mayHaveWriter = await clients.mayHaveWriter();
     // Subscribers and readers cause no error, and a server that stays fenced never gets their data.
     const hasStrays: boolean =
-      last === null
-        ? sample.role === "fenced"
-        : sample.rejectedWrites > last.rejectedWrites && (await clients.hasWriter());
+      last === null ? sample.role === "fenced" : sample.rejectedWrites > last.rejectedWrites && mayHaveWriter;
     if (!hasStrays) last = sample;
     if (!hasStrays || nowMs < backoff.untilMs || !(await clients.disconnect())) continue;
     backoff = { untilMs: nowMs + backoff.nextMs, nextMs: 2 * backoff.nextMs };

@@ -87,10 +87,10 @@ export class StrayClients {
   }
 
   /**
-   * Whether an application has caused the newly rejected writes of a `sample`. Health checks that write are rejected
-   * too. The proof is then a client whose last command is one that has caused errors since the previous call.
+   * Whether the writes that a `sample` counts may be an application's. Health checks that write are rejected too. In
+   * such a cluster, it takes a client whose last command has caused errors since the previous call.
    */
-  async hasWriter(): Promise<boolean> {
+  async mayHaveWriter(): Promise<boolean> {
     if (!clusterConfig(this.#options.replica.state, this.#node.cluster)?.checks.some(mayWrite)) return true;
     const [before, stats] = [this.#commandStats, await this.#driver.commandStats().catch(() => null)];
     this.#commandStats = stats;
