@@ -1,7 +1,10 @@
 import type { AgentCore } from "../../../agent/module.js";
 import type { SentinelConfig } from "../../../common/config/schema/modules/sentinel.js";
+import { formatAddress } from "../../../common/model/address.js";
+import type { ObservationReport } from "../../../common/model/observation.js";
 import { openFilesMax } from "../../../common/net/connection-limit.js";
 import type { Primaries } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
+import type { HostAndPort } from "../sentinel/known-clusters.js";
 import { PortCapacity } from "../sentinel/port/capacity.js";
 import { PrimariesCache } from "../sentinel/primaries-cache.js";
 import { startSentinel } from "../sentinel/server.js";
@@ -21,6 +24,12 @@ export function agentSentinel(core: AgentCore, config: SentinelConfig): AgentSen
   const primaries = new PrimariesCache(core.state().primaries, clock);
   const tier = () => primaries.tier(core.identity, core.coordinators.streams());
   const capacity = new PortCapacity(openFilesMax(), clock, core.logger);
+  const checkedAsReplicaAtMs = ({ host, port }: HostAndPort, cluster: string): number | undefined => {
+    const addr = formatAddress({ kind: "tcp", host, port });
+    const isLinkedReplica = ({ node, observation: { facts } }: ObservationReport): boolean =>
+      node.cluster === cluster && node.addr === addr && facts?.["master_link_status"] === "up";
+    return core.schedule.latest().find(isLinkedReplica)?.takenAtMs;
+  };
   return {
     primaries,
     capacity,
@@ -28,6 +37,14 @@ export function agentSentinel(core: AgentCore, config: SentinelConfig): AgentSen
       if (primaries.update(decodePrimaries(message, clock.monotonicMs()))) core.saver.saveState();
     },
     serve: () =>
-      startSentinel({ config, clusters: primaries.clusters, tier, operations: null, capacity, clock }),
+      startSentinel({
+        config,
+        clusters: primaries.clusters,
+        tier,
+        operations: null,
+        capacity,
+        checkedAsReplicaAtMs,
+        clock,
+      }),
   };
 }

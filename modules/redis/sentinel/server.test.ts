@@ -119,7 +119,7 @@ test("without a quorum or health checks, a primary that has been demoted is with
 });
 
 test("an election right after a failover does not withhold the new primary", async (t) => {
-  const { primary, replica, address, tier, clusters, groupsOf } = await start(t, 1_024, {});
+  const { primary, replica, address, tier, clusters, groupsOf } = await start(t);
   const [group] = groupsOf(replica, primary);
   const checkAsReplica = () => {
     const info = { isPrimary: false, isLinkUp: true, announcedAs: null };
@@ -200,7 +200,7 @@ test("thousands of clients from one address are served, and the first one beyond
 });
 
 /** The committed view calls both servers healthy, whatever happens to them. */
-async function start(t, openFiles = 1_024, operations = null) {
+async function start(t, openFiles = 1_024) {
   const [primary, replica] = await Promise.all([startRedis(), startRedis()]);
   atEnd(t, () => Promise.all([primary.stop(), replica.stop()]));
   const groupsOf = (...servers) => {
@@ -214,7 +214,7 @@ async function start(t, openFiles = 1_024, operations = null) {
     config: { listen: { host: "127.0.0.1", port: 0 }, username: null, passwordFile: null, tls: null },
     clusters,
     tier: () => tier,
-    operations,
+    operations: null,
     capacity: new PortCapacity(openFiles, systemClock, logger),
     clock: systemClock,
   });

@@ -16,6 +16,7 @@ import type { SentinelClient } from "./client-commands.js";
 import type { PortCapacity } from "./port/capacity.js";
 import { dropWhenVanished } from "./port/keep-alive.js";
 import { Reachability } from "./port/reachability.js";
+import type { ReachabilityOptions } from "./port/reachability.js";
 import { SentinelAuth } from "./sentinel-auth.js";
 import { isFailoverDetector, waitForReconnects } from "./failover-detectors.js";
 import { clientEndpoint } from "./known-clusters.js";
@@ -32,6 +33,8 @@ export type SentinelOptions = {
   /** Executes the admin commands. Null makes the server read-only. */
   readonly operations: SentinelOperations | null;
   readonly capacity: PortCapacity;
+  /** Default: from `clusters`. Set it if that gets no new health check results without a quorum, as on an agent. */
+  readonly checkedAsReplicaAtMs?: ReachabilityOptions["checkedAsReplicaAtMs"];
   readonly clock: Clock;
 };
 
@@ -144,7 +147,9 @@ export async function startSentinel(options: SentinelOptions): Promise<SentinelS
   const reachability = new Reachability({
     clusters,
     hasQuorum,
-    hasOwnChecks: operations !== null,
+    checkedAsReplicaAtMs:
+      options.checkedAsReplicaAtMs ??
+      (({ info, progress }) => (info?.isLinkUp === true ? progress?.repliedAtMs : undefined)),
     announce,
     clock,
   });

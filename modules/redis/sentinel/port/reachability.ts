@@ -18,11 +18,11 @@ import type {
 } from "../known-clusters.js";
 import { ServerLink } from "./server-link.js";
 
-type Options = {
+export type ReachabilityOptions = {
   readonly clusters: KnownClusters;
   readonly hasQuorum: () => boolean;
-  /** Whether `clusters` gets new health check results without a quorum, as on a coordinator. */
-  readonly hasOwnChecks: boolean;
+  /** When this process's latest health check found the server to be a replica with a link. Undefined if it did not. */
+  readonly checkedAsReplicaAtMs: (instance: Instance, cluster: string) => number | undefined;
   readonly announce: (event: SentinelEvent) => void;
   readonly clock: Clock;
 };
@@ -32,7 +32,7 @@ type Watched = { readonly link: ServerLink; fault?: LocalFault | undefined };
 const RECHECK_EVERY_MS = 1_000;
 
 export class Reachability {
-  readonly #options: Options;
+  readonly #options: ReachabilityOptions;
   /** By cluster, and then by the address that clients get. */
   readonly #watched = new Map<string, Map<string, Watched>>();
   /** The clusters that have a fault, each with the function that stops its rechecks. */
@@ -42,7 +42,7 @@ export class Reachability {
   readonly #unsubscribe: () => void;
   readonly refreshProgress: KnownClusters["refreshProgress"];
 
-  constructor(options: Options) {
+  constructor(options: ReachabilityOptions) {
     const { clusters, clock } = options;
     this.#options = options;
     this.refreshProgress = clusters.refreshProgress;
@@ -113,7 +113,7 @@ export class Reachability {
     instance: Instance,
     group: MasterGroup,
   ): Promise<LocalFault["kind"] | undefined> {
-    const { clock, hasQuorum, hasOwnChecks } = this.#options;
+    const { clock, hasQuorum, checkedAsReplicaAtMs } = this.#options;
     if (hasQuorum()) {
       if (isDownForClients(instance)) return undefined;
       const opened = link.open();
@@ -123,12 +123,9 @@ export class Reachability {
     }
     const probed = link.probe();
     if (fault?.kind !== "unreachable") await probed;
-    const checkedAtMs = instance.progress?.repliedAtMs ?? -Infinity;
-    const isCheckedReplica =
-      hasOwnChecks &&
-      instance.info?.isLinkUp === true &&
-      clock.monotonicMs() - checkedAtMs < group.downAfterMs;
-    const replicaAtMs = Math.max(link.replicaAtMs, isCheckedReplica ? checkedAtMs : -Infinity);
+    const checkedAtMs = checkedAsReplicaAtMs(instance, group.name) ?? -Infinity;
+    const isRecent = clock.monotonicMs() - checkedAtMs < group.downAfterMs;
+    const replicaAtMs = Math.max(link.replicaAtMs, isRecent ? checkedAtMs : -Infinity);
     const isDemoted =
       instance === group.primary && replicaAtMs > (this.#switchedAtMs.get(group.name) ?? -Infinity);
     return link.state !== "accepted" || link.silentMs > group.downAfterMs || isDemoted
