@@ -10,9 +10,11 @@ const root = fileURLToPath(new URL("..", import.meta.url));
 const CACHE = join(root, "node_modules", ".cache");
 const SUITE = "bookworm";
 const PACKAGES = ["systemd-sysv", "logrotate", "dbus", "systemd-resolved", "passwd", "libstdc++6", "apt"];
+/** Not installed, but downloaded into /srv: what the Containerfile and the package may need on a minimal host. */
+const AVAILABLE = ["tini", "libatomic1"];
 
 /** The root file system of a minimal Debian host. An archive keeps its devices and setuid programs out of the clone. */
-export const DEBIAN_IMAGE = join(CACHE, `debian-${SUITE}-${PACKAGES.join("-")}.tar`);
+export const DEBIAN_IMAGE = join(CACHE, `debian-${SUITE}-${[...PACKAGES, ...AVAILABLE].join("-")}.tar`);
 
 /** A failure is a warning: the tests that need the download are then reported as skipped. */
 export function downloadForPackageTests() {
@@ -81,8 +83,7 @@ function downloadDebian() {
     "--format=tar",
     "--variant=essential",
     `--include=${PACKAGES.join()}`,
-    // The Containerfile installs tini from this folder: see test/support/base-images.ts.
-    '--customize-hook=cd "$1/srv" && APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get download tini',
+    `--customize-hook=cd "$1/srv" && APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get download ${AVAILABLE.join(" ")}`,
     ...dpkg,
   ];
   // mmdebstrap takes a third of debootstrap's CPU time. The namespace removes its mounts even if it is killed.

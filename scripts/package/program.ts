@@ -10,18 +10,19 @@ import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 
 import { completionScript } from "../../cli/completion/completion-script.js";
+import { messageOf } from "../../common/errors.js";
 import { VERSION } from "../../common/version.js";
 import { SBOM_FILE } from "../sbom/cyclonedx.mjs";
 import { packChart } from "./chart.js";
 import { debianArchitecture, debianVersion } from "./debian-names.js";
 import { buildExecutable } from "./executable.js";
+import { debianDepends, requireSelfContainedNode } from "./libraries.js";
 import { manualPages } from "./manual-pages.js";
 import { executableLicences, executableSbom } from "./notices.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const OUT = join(ROOT, "package");
 const DEBIAN_VERSION = debianVersion(VERSION);
-const ARCHITECTURE = debianArchitecture(process);
 /** The variable is dpkg-deb's own. Its default, xz, is much slower than zstd. */
 const COMPRESSOR = process.env["DPKG_DEB_COMPRESSOR_TYPE"] ?? "zstd";
 
@@ -57,13 +58,15 @@ const COPIED: Readonly<Record<string, string>> = {
 
 const work = await mkdtemp(join(tmpdir(), "clusterduck-package-"));
 try {
+  const architecture = debianArchitecture(process);
+  requireSelfContainedNode();
   const executable = join(work, "clusterduck");
   await buildExecutable(executable, work);
   // Fails here, and not on a server, if this Node binary cannot be turned into a single executable.
   execFileSync(executable, ["duckctl", "--version"]);
   const tree = join(work, "tree");
-  await layOut(tree, executable);
-  const file = join(work, `clusterduck_${DEBIAN_VERSION}_${ARCHITECTURE}.deb`);
+  await layOut({ tree, executable, architecture });
+  const file = join(work, `clusterduck_${DEBIAN_VERSION}_${architecture}.deb`);
   execFileSync("dpkg-deb", ["--root-owner-group", `-Z${COMPRESSOR}`, "--build", tree, file], {
     stdio: ["ignore", "ignore", "inherit"],
   });
@@ -73,6 +76,9 @@ try {
     join(OUT, "helm"),
   );
   process.stdout.write(`${await publish(executable, OUT)}\n${chart}\n${await publish(file, OUT)}\n`);
+} catch (error) {
+  process.stderr.write(`error: ${messageOf(error)}\n`);
+  process.exitCode = 1;
 } finally {
   await rm(work, { recursive: true, force: true });
 }
@@ -91,7 +97,11 @@ async function publish(file: string, folder: string): Promise<string> {
   return destination;
 }
 
-async function layOut(tree: string, executable: string): Promise<void> {
+async function layOut({
+  tree,
+  executable,
+  architecture,
+}: Record<"tree" | "executable" | "architecture", string>): Promise<void> {
   const put = async (destination: string, content: string | Buffer): Promise<void> => {
     await mkdir(dirname(join(tree, destination)), { recursive: true });
     await writeFile(join(tree, destination), content);
@@ -119,7 +129,8 @@ async function layOut(tree: string, executable: string): Promise<void> {
     "DEBIAN/control",
     control
       .replace("@VERSION@", DEBIAN_VERSION)
-      .replace("@ARCHITECTURE@", ARCHITECTURE)
+      .replace("@ARCHITECTURE@", architecture)
+      .replace("@DEPENDS@", debianDepends(execFileSync("ldd", ["-v", executable], { encoding: "utf8" })))
       .replace("@SIZE@", kibibytes),
   );
   // The builder's umask must not decide who can read the installed files.

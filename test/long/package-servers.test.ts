@@ -43,7 +43,7 @@ test("servers keep running while their agent is restarted, killed and upgraded, 
   if (problem !== null) return t.skip(problem);
   const { root, run } = await startDebianHost(t);
   copyFileSync(debianPackage(), join(root, "opt", "clusterduck.deb"));
-  run("dpkg -i /opt/clusterduck.deb");
+  run("apt install -y /opt/clusterduck.deb");
   writeFileSync(join(root, "etc/clusterduck/clusterduck.yaml"), CONFIG);
   writeFileSync(join(root, "opt/server.cjs"), SAVING_SERVER);
   writeFileSync(join(root, "opt/trigger.sh"), TRIGGER, { mode: 0o644 });

@@ -1,6 +1,6 @@
 /** The Debian package, from installation to purge, on a host that has neither Node nor npm. */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -61,6 +61,7 @@ test("the package works without Node, keeps its configuration when upgraded, and
   assert.equal(run("systemctl is-active duck-agent duck-coordinator || true"), "inactive\ninactive\n");
   assert.match(run("cat /usr/share/doc/clusterduck/docs/how-to/install.md"), /^# Install/);
   assertNotices(run);
+  assertLibrariesDeclared(run);
   run("cp /usr/share/doc/clusterduck/examples/clusterduck.yaml /etc/clusterduck/");
   assert.match(run("duck-coordinator validate && duck-agent validate"), /is valid: .*\n.*is valid: /);
   writeFileSync(join(root, "etc/clusterduck/clusterduck.yaml"), CONFIG);
@@ -112,6 +113,27 @@ test("the package works without Node, keeps its configuration when upgraded, and
   assert.equal(run(LIST_FILES), before);
   assert.equal(run("grep clusterduck /etc/passwd /etc/group /etc/shadow /etc/gshadow || true"), "");
 });
+
+test("packaging with a distribution's build of Node fails with one line that names the remedy", () => {
+  const shared = `data:text/javascript,Object.defineProperty(process, "config", { value: { ...process.config, variables: { ...process.config.variables, node_shared: true } } })`;
+  const args = ["--import", "tsx", "--import", shared, "scripts/package/program.ts"];
+
+  const { status, stderr } = spawnSync(process.execPath, args, {
+    cwd: new URL("../..", import.meta.url),
+    encoding: "utf8",
+  });
+
+  assert.match(stderr, /^error: Cannot embed .* use Node from nodejs\.org .*\n$/);
+  assert.equal(status, 1);
+});
+
+function assertLibrariesDeclared(run: (commands: string) => string): void {
+  const owners = run(
+    `for file in $(ldd /usr/bin/duckctl | grep -o '/[^ ]*'); do dpkg -S "*/\${file##*/}"; done`,
+  );
+  const depends = run("dpkg-query --show --showformat '${Depends}' clusterduck");
+  assert.deepEqual(new Set(depends.match(/lib[^ ,]+/g)), new Set(owners.match(/^lib[^:]+/gm)));
+}
 
 /** The executable prints the same SBOM and licences that the package installs, and both cover Node. */
 function assertNotices(run: (commands: string) => string): void {

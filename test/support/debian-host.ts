@@ -72,6 +72,8 @@ export async function startDebianHost(t: TestContext): Promise<DebianHost> {
       return false;
     }
   }, "systemd takes commands");
+  // The tests install the package with dpkg, which does not fetch its dependencies.
+  run("dpkg -i /srv/lib*.deb");
   return { root: join("/proc", init(), "root"), run };
 }
 
