@@ -40,6 +40,7 @@ x-with-agent: &with-agent
   <<: [*restricted, *local-names]
   environment: &agent-environment
     DUCK_CONFIG_COPY_DIR: /data/agent
+    LD_LIBRARY_PATH: /opt/clusterduck
     PATH: /opt/clusterduck:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
   stop_signal: SIGTERM
 

@@ -1,6 +1,14 @@
 /** Builds deploy/Containerfile from the Debian package with Podman. The Compose drill builds it from the sources. */
 import assert from "node:assert/strict";
-import { chownSync, chmodSync, copyFileSync, existsSync, mkdirSync, readdirSync } from "node:fs";
+import {
+  chownSync,
+  chmodSync,
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -131,6 +139,27 @@ test("the image runs without root, capabilities or a writable root file system",
           assert.doesNotMatch(text, /warning/);
         },
       );
+
+      await t.test("Compose's copy of the agent starts in an image that has only Debian's base", async () => {
+        const programs = "--volume=programs:/opt/clusterduck";
+        const secrets = ["trust", "agent", "auth"].map((name) => `--volume=/secrets/${name}`);
+        await run(
+          programs,
+          ...secrets,
+          `--volume=${DEPLOY}/compose/scripts:/scripts:ro`,
+          "clusterduck",
+          "sh",
+          "/scripts/setup.sh",
+        );
+        const compose = readFileSync(join(DEPLOY, "compose/compose.yaml"), "utf8");
+        const variables = (compose.match(/\w*PATH: .*/g) ?? []).map(
+          (line) => `--env=${line.replace(": ", "=")}`,
+        );
+
+        const version = await run(programs, ...variables, "debian:bookworm-slim", "duck-agent", "--version");
+
+        assert.ok(version.startsWith(VERSION), version);
+      });
     },
     "overlay",
   );

@@ -15,6 +15,11 @@ publish 400 /secrets/trust/agent-token /secrets/agent/agent-token
 # An application that mounts this volume may run as any user.
 publish 444 /secrets/trust/password /secrets/auth/password
 publish 555 /usr/lib/clusterduck/clusterduck /opt/clusterduck/duck-agent
+# The agent runs in the servers' images, which may have only the libraries that apt needs. Those must not be replaced.
+for library in $(ldd /usr/lib/clusterduck/clusterduck | grep -o '/[^ ]*'); do
+  dpkg --listfiles libc6 libgcc-s1 libstdc++6 | grep -qF "/${library##*/}" ||
+    publish 444 "$library" "/opt/clusterduck/${library##*/}"
+done
 publish 555 /scripts/redis-cli.sh /opt/clusterduck/redis-cli
 # This is HAProxy's volume. Its own image has no mount point that user 999 can write to.
 mkdir -p /var/lib/clusterduck/haproxy
