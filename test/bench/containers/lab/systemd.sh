@@ -1,8 +1,9 @@
-# Debian hosts c1 to c4 (10.0.0.1 to 10.0.0.4) with systemd as PID 1, on a bridge that has no route to the outside.
+# Debian 13 hosts c1 to c4 (10.0.0.1 to 10.0.0.4) with systemd as PID 1, on a bridge that has no route to the outside.
 # Each has its own network, mount, PID, UTS, IPC and cgroup namespaces, and its cgroup is a child of the caller's.
 # The hosts see /proc/sys and /sys read-only, and cannot set the clock or load modules.
 
-IMAGE=$TOOLS/systemd-root
+SUITE=trixie
+IMAGE=$TOOLS/systemd-$SUITE
 DROPPED=-sys_time,-sys_module,-sys_rawio,-sys_boot,-syslog,-audit_control,-audit_read,-mac_admin,-mac_override,-wake_alarm,-block_suspend
 
 own_cgroup() {
@@ -135,7 +136,7 @@ connect() {
   DUCK_LAB_ENGINE=$ENGINE DUCK_LAB_FOLDER=$WORK exec nsenter -t "$(init_of control)" -n "$@"
 }
 
-# Downloads a minimal Debian. Redis and HAProxy wait in a local repository, so that each host installs them with apt.
+# Downloads a minimal Debian. What the production pages install waits in a local repository, so that each host uses apt.
 image() {
   local unit file
   [ ! -e "$IMAGE" ] || return 0
@@ -144,8 +145,8 @@ image() {
   mkdir -p "$TOOLS"
   unshare -m mmdebstrap --quiet --mode=root --variant=apt --dpkgopt=force-unsafe-io \
     --include=systemd-sysv,dbus,ifupdown,iproute2,procps \
-    --customize-hook='mkdir -p "$1/srv/debs/partial" && APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get -qq -o Dir::Cache::Archives="$1/srv/debs" install --download-only redis-server haproxy' \
-    bookworm "$IMAGE.new"
+    --customize-hook='mkdir -p "$1/srv/debs/partial" && APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get -qq -o Dir::Cache::Archives="$1/srv/debs" install --download-only redis-server haproxy curl libatomic1' \
+    "$SUITE" "$IMAGE.new"
   cd "$IMAGE.new"
   for file in srv/debs/*.deb; do
     dpkg-deb --field "$file"

@@ -10,13 +10,14 @@ import { Traffic } from "../kubernetes/traffic.js";
 import { CHECKOUT } from "../lab.js";
 import type { SystemdDrill } from "./drill.js";
 import { HOSTS, on } from "./hosts.js";
-import { followPage } from "./installation.js";
+import { followLoadBalancerPage, followRedisPage } from "./installation.js";
 import type { Installation } from "./installation.js";
 import { MAINTENANCE_DRILLS, REMOVAL_DRILLS } from "./maintenance-drills.js";
 import { OPERATOR_DRILLS } from "./operator-drills.js";
 
 /** It runs whenever another drill needs an installation. */
 const PAGE = { name: "production-page", title: "Commands of the production page", goal: null };
+const BALANCER_PAGE = { name: "load-balancer-page", title: "Commands of the load balancer page", goal: null };
 const DRILLS = [...MAINTENANCE_DRILLS, ...OPERATOR_DRILLS, ...REMOVAL_DRILLS];
 const LOGS = join(CHECKOUT, ".clusterduck/drills/systemd");
 
@@ -24,8 +25,10 @@ const results: Result[] = [];
 const notes: string[] = [];
 
 const names = process.argv.slice(2);
-if (names.includes("--list")) console.log([PAGE, ...DRILLS].map(({ name }) => name).join("\n"));
+if (names.includes("--list"))
+  console.log([BALANCER_PAGE, PAGE, ...DRILLS].map(({ name }) => name).join("\n"));
 else {
+  if (names.length === 0 || names.includes(BALANCER_PAGE.name)) await playBalancerPage();
   // Drills share one installation, with its history, until one of them leaves it unhealthy.
   let installation = await install();
   for (const drill of DRILLS.filter(({ name }) => names.length === 0 || names.includes(name))) {
@@ -37,11 +40,20 @@ else {
   if (results.some(({ failures }) => failures.length > 0)) process.exitCode = 1;
 }
 
+async function playBalancerPage(): Promise<void> {
+  console.error(`${BALANCER_PAGE.name} ...`);
+  const result = { drill: BALANCER_PAGE, figures: null };
+  await followLoadBalancerPage().then(
+    (note) => report({ ...result, failures: [] }, note),
+    (error: unknown) => report({ ...result, failures: [messageOf(error)] }),
+  );
+}
+
 /** Null if the page does not work. */
 async function install(): Promise<Installation | null | undefined> {
   console.error(`${PAGE.name} ...`);
   try {
-    const { installation, note } = await followPage();
+    const { installation, note } = await followRedisPage();
     await report({ drill: PAGE, figures: null, failures: [] }, note);
     return installation;
   } catch (error) {

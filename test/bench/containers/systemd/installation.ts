@@ -1,9 +1,13 @@
-/** The installation of docs/redis/production.md, made with that page's own commands. */
+/** The installations of the production pages, made with the pages' own commands. */
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 
 import { shellQuote } from "../../../../common/text/shell-quote.js";
+import { hostSteps } from "../../../support/docs/host-steps.js";
 import { productionSteps } from "../../../support/docs/production-page.js";
 import { eventually } from "../kubernetes/api.js";
+import { CHECKOUT } from "../lab.js";
 import { callOnce } from "../plain-client.js";
 import type { RedisTarget } from "../plain-client.js";
 import { HOSTS, bootBlank, ipOf, on, outputOf } from "./hosts.js";
@@ -49,10 +53,36 @@ export class Installation {
   }
 }
 
-/** Follows the page on blank hosts, one command at a time, and prints what an operator would see. */
-export async function followPage(): Promise<{ readonly installation: Installation; readonly note: string }> {
+export async function followRedisPage(): Promise<{
+  readonly installation: Installation;
+  readonly note: string;
+}> {
+  const note = await followPage(productionSteps());
+  const password = /password: (\S+)/.exec(await on("c1", "cat cache.yaml"))?.[1] ?? "";
+  const installation = new Installation(password);
+  await installation.untilHealthy();
+  for (const host of HOSTS) {
+    assert.equal(await callOnce({ host: ipOf(host), port: 6380, password }, "GET", "visits"), "1");
+    await assert.rejects(callOnce({ host: ipOf(host), port: 6379, password: "" }, "GET", "visits"), /NOAUTH/);
+  }
+  assert.notEqual(await installation.primary(), "c1", "The restart did not switch over");
+  return { installation, note };
+}
+
+/** Redis is not installed here, so it cannot supply a library that the package fails to declare. */
+export async function followLoadBalancerPage(): Promise<string> {
+  const page = readFileSync(join(CHECKOUT, "docs/load-balancers/production.md"), "utf8");
+  const note = await followPage(hostSteps(page));
+  await eventually(
+    async () => assert.match(await outputOf("c1", "duckctl status"), /^No problems/m),
+    HEALTHY_TIMEOUT_MS,
+  );
+  return note;
+}
+
+/** Follows a page on blank hosts, one command at a time, and prints what an operator would see. */
+async function followPage(steps: ReturnType<typeof hostSteps>): Promise<string> {
   await bootBlank(...HOSTS);
-  const steps = productionSteps();
   const startedMs = performance.now();
   let joinCommands: string[] = [];
   for (const { host, command: shown } of steps) {
@@ -67,13 +97,5 @@ export async function followPage(): Promise<{ readonly installation: Installatio
     console.error(`  ${host}# ${shown.split("\n")[0]}\n${visible.replaceAll(/^(?=.)/gm, "    ")}`.trimEnd());
   }
   const seconds = Math.round((performance.now() - startedMs) / 1_000);
-  const password = /password: (\S+)/.exec(await on("c1", "cat cache.yaml"))?.[1] ?? "";
-  const installation = new Installation(password);
-  await installation.untilHealthy();
-  for (const host of HOSTS) {
-    assert.equal(await callOnce({ host: ipOf(host), port: 6380, password }, "GET", "visits"), "1");
-    await assert.rejects(callOnce({ host: ipOf(host), port: 6379, password: "" }, "GET", "visits"), /NOAUTH/);
-  }
-  assert.notEqual(await installation.primary(), "c1", "The restart did not switch over");
-  return { installation, note: `${steps.length} commands in ${seconds} s` };
+  return `${steps.length} commands in ${seconds} s`;
 }
