@@ -14,7 +14,7 @@ const require = __createRequire(import.meta.url), __filename = "";`;
 /** @param {{ files: readonly string[], outdir: string }} options */
 export async function bundleTests({ files, outdir }) {
   const programs = readdirSync(join(ROOT, "test", "support")).filter((name) => name.endsWith("-program.ts"));
-  const { devDependencies } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
+  const { dependencies, devDependencies } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
   // Without this file, Node first tries to compile every module as CommonJS.
   writeFileSync(join(outdir, "package.json"), '{ "type": "module" }');
   await build({
@@ -29,7 +29,7 @@ export async function bundleTests({ files, outdir }) {
     outbase: ROOT,
     bundle: true,
     splitting: true,
-    external: Object.keys(devDependencies).filter((name) => !BUNDLED.test(name)),
+    external: Object.keys({ ...dependencies, ...devDependencies }).filter((name) => !BUNDLED.test(name)),
     banner: { js: REQUIRE },
     platform: "node",
     format: "esm",

@@ -26,6 +26,24 @@ const versions = components.flatMap(({ name, version }) =>
 );
 const find = (name: string) => components.find((each) => each.name === name);
 
+type Manifest = Record<"dependencies" | "devDependencies", object>;
+type Lock = { packages: Record<string, { version: string; dev?: true }> };
+const manifest = JSON.parse(read("../package.json")) as Manifest;
+const production = Object.entries((JSON.parse(read("../package-lock.json")) as Lock).packages).flatMap(
+  ([path, { version, dev }]) =>
+    path === "" || dev ? [] : `${path.split("node_modules/").at(-1)}@${version}`,
+);
+
+test("`dependencies` lists exactly the declared packages that the build bundles", () => {
+  const declared = Object.keys({ ...manifest.dependencies, ...manifest.devDependencies });
+
+  assert.deepEqual(Object.keys(manifest.dependencies), declared.filter(find).sort());
+  assert.deepEqual(
+    versions.filter((id) => !production.includes(id)),
+    [],
+  );
+});
+
 test("the SBOM lists the libraries of the programs and the web UI, and the fonts, but no test tools", () => {
   const bundles = (name: string) => find(name)?.properties.map(({ value }) => value);
 
@@ -52,7 +70,7 @@ test("the licence file has the notices that are outside the packages' own licenc
 });
 
 longTest(
-  "npm run audit submits exactly the bundled versions, and fails on an advisory or a registry error",
+  "npm run audit submits exactly the shipped versions, and fails on an advisory or a registry error",
   async (t) => {
     let submitted: string[] = [];
     let advisories: object | null = {};
@@ -77,7 +95,7 @@ longTest(
     const audit = () => promisify(execFile)("npm", ["run", "--ignore-scripts", "audit"], { cwd: ROOT, env });
 
     assert.match((await audit()).stdout, /found 0 vulnerabilities/);
-    assert.deepEqual(submitted.toSorted(), versions.toSorted());
+    assert.deepEqual(new Set(submitted), new Set(production));
 
     advisories = {
       yaml: [{ id: 1, title: "Example flaw", url: "", severity: "low", vulnerable_versions: "*" }],
