@@ -16,9 +16,15 @@ const AVAILABLE = ["tini", "libatomic1"];
 /** The root file system of a minimal Debian host. An archive keeps its devices and setuid programs out of the clone. */
 export const DEBIAN_IMAGE = join(CACHE, `debian-${SUITE}-${[...PACKAGES, ...AVAILABLE].join("-")}.tar`);
 
+/** The major versions of npm that the installation is tested with. `bin` is a folder for PATH. */
+export const NPM_RELEASES = ["10.9.11", "11.19.1", "12.2.3"].map((version) => {
+  const folder = join(CACHE, `npm-${version}`);
+  return { version, folder, bin: join(folder, "node_modules", ".bin") };
+});
+
 /** A failure is a warning: the tests that need the download are then reported as skipped. */
 export function downloadForPackageTests() {
-  for (const download of [downloadTarballs, downloadDebian]) {
+  for (const download of [downloadTarballs, downloadNpm, downloadDebian]) {
     try {
       download();
     } catch (error) {
@@ -56,8 +62,6 @@ export function resolveToTarballs(lockFile) {
 function downloadTarballs() {
   const missing = dependencyTarballs().filter(({ file }) => !existsSync(file));
   if (missing.length === 0) return;
-  /** @param {string[]} args */
-  const npm = (...args) => execFileSync("npm", args, { cwd: root, encoding: "utf8", stdio: "pipe" }).trim();
   const cache = process.env.npm_config_cache ?? npm("config", "get", "cache");
   /** @param {string} integrity */
   const cached = (integrity) => {
@@ -71,6 +75,19 @@ function downloadTarballs() {
   if (specs.length > 0) npm("cache", "add", ...specs);
   for (const { file, integrity } of missing)
     createAtomically(file, (incoming) => copyFileSync(cached(integrity), incoming));
+}
+
+function downloadNpm() {
+  for (const { version, folder } of NPM_RELEASES)
+    if (!existsSync(folder))
+      createAtomically(folder, (incoming) =>
+        npm("install", "--ignore-scripts", `--prefix=${incoming}`, `npm@${version}`),
+      );
+}
+
+/** @param {string[]} args */
+function npm(...args) {
+  return execFileSync("npm", args, { cwd: root, encoding: "utf8", stdio: "pipe" }).trim();
 }
 
 function downloadDebian() {

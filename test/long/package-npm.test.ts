@@ -27,6 +27,7 @@ test("the programs and the web UI work after npm has installed the tarball", asy
 
   const cache = join(folder, "lib/node_modules/clusterduck/dist/bundles/duck-agent.cache");
   rmSync(cache);
-  npm(folder, "rebuild", "--global", "--prefix", folder, "clusterduck");
+  // Without the last flag, npm 12 skips the script.
+  npm(folder, "rebuild", "--global", "--prefix", folder, "--dangerously-allow-all-scripts", "clusterduck");
   assert.ok(existsSync(cache), "npm rebuild writes the code cache");
 });

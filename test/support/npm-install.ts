@@ -10,13 +10,18 @@ import { atEnd, temporaryFolder } from "./at-end.js";
 import { freePorts } from "./free-port.js";
 import { until } from "./until.js";
 
-/** Returns a function that runs npm in a folder, offline and with an empty cache, and returns its output. */
+/**
+ * Returns a function that runs npm in a folder, offline and with an empty cache, and returns its output.
+ * @param bin The folder of another npm than this machine's.
+ */
 export async function offlineNpm(
   t: TestContext,
+  bin?: string,
 ): Promise<(cwd: string, ...args: readonly string[]) => string> {
   // Variables, unlike flags, also reach every npm that an install script starts.
   const env = {
     ...process.env,
+    PATH: [bin, process.env["PATH"]].filter(Boolean).join(":"),
     npm_config_cache: await temporaryFolder(t),
     npm_config_offline: "true",
     npm_config_audit: "false",
