@@ -1,4 +1,3 @@
-import { setMaxListeners } from "node:events";
 import type { Socket } from "node:net";
 
 import type { Clock } from "../../../common/async/clock.js";
@@ -57,8 +56,6 @@ export async function startSentinel(options: SentinelOptions): Promise<SentinelS
   const auth = await SentinelAuth.open(config);
   const clients = new Map<Socket, SentinelClient>();
   const closing = new AbortController();
-  // Allows unlimited abort listeners: there is one for each cluster whose failover detectors are waiting.
-  setMaxListeners(0, closing.signal);
   const startedAtMs = clock.monotonicMs();
   let lastId = 0;
   let commandsTotal = 0;
