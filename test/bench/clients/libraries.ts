@@ -17,7 +17,9 @@ export const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
   Lettuce: [...JAVA, "lettuce"],
   "Lettuce MasterReplica": [...JAVA, "lettuce-replicas"],
   Jedis: [...JAVA, "jedis"],
-  "go-redis": ["go/writer", "go-redis"],
+  // go-redis keeps the Sentinel that responds first. Starting from one address takes that chance out of the comparison.
+  "go-redis via host 1": ["go/writer", "go-redis", "0"],
+  "go-redis via host 2": ["go/writer", "go-redis", "1"],
   rueidis: ["go/writer", "rueidis"],
   "redis-py": ["python/venv/bin/python", "python/writer.py"],
   "node-redis": [...NODE_REDIS, "redis", "0"],

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
@@ -16,7 +17,8 @@ var master, sentinels, ctx = os.Getenv("MASTER"), strings.Split(os.Getenv("SENTI
 
 func connect(library string) func(key string) error {
 	if library == "go-redis" {
-		client := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: master, SentinelAddrs: sentinels})
+		first, _ := strconv.Atoi(os.Args[2])
+		client := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: master, SentinelAddrs: []string{sentinels[first]}})
 		return func(key string) error { return client.Set(ctx, key, "1", 0).Err() }
 	}
 	client, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: sentinels, Sentinel: rueidis.SentinelOption{MasterSet: master}})
