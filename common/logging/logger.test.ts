@@ -171,3 +171,13 @@ test("very long strings are truncated", () => {
 
   assert.ok((lines[0]?.length ?? 0) < 40_000);
 });
+
+test("a JSON line has no character that a reader could take for a line break", () => {
+  const { logger, lines, parsed } = record();
+  const name = "a\u2028b\u2029c\u0085d\re\\\u2028";
+
+  logger.warn("envoy.refused", { name });
+
+  assert.match(lines.join(""), /^[ -~]+\n$/);
+  assert.equal(parsed()[0]?.["name"], name);
+});

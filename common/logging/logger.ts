@@ -4,6 +4,7 @@ import { isJournal, withPriority } from "./journal.js";
 import { STANDARD_KEYS } from "./log-format.js";
 import { formatLogLine } from "./log-line.js";
 import { LogTail } from "./log-tail.js";
+import { sanitize } from "../text/sanitize.js";
 import { truncate } from "../text/truncate.js";
 import { invalidArgument, messageOf } from "../errors.js";
 
@@ -65,7 +66,9 @@ export function createLogger(options: LoggerOptions): Logger {
       formatters: { level: (label) => ({ level: label }) },
     },
     {
-      write: (line) => {
+      write: (json) => {
+        // JSON allows raw U+2028 in a string, but readers such as Node's readline end a line there.
+        const line = sanitize(json, { hasColours: false });
         const text = isTextFormat ? formatLogLine(line, hasColours) : line;
         write(hasPriorities ? withPriority((JSON.parse(line) as { level: LogLevel }).level, text) : text);
         tail.add(line);

@@ -24,5 +24,6 @@ export const EVENTS_FD = 3;
 
 /** @param {PartEvent} event */
 export function sendEvent(event) {
-  writeSync(EVENTS_FD, `${JSON.stringify(event)}\n`);
+  // Newer versions of readline also end a line at these characters.
+  writeSync(EVENTS_FD, `${JSON.stringify(event).replaceAll(/[\u2028\u2029]/g, " ")}\n`);
 }
