@@ -8,5 +8,7 @@ export function logRuntimeWarnings(logger: Logger): void {
   // The only listener is Node's printer, which --no-warnings leaves out.
   if (process.listenerCount("warning") === 0) return;
   process.removeAllListeners("warning");
-  process.on("warning", ({ name, message }) => logger.warn("daemon.runtime_warning", { name, message }));
+  process.on("warning", ({ name, message, stack }) =>
+    logger.warn("daemon.runtime_warning", { name, message, stack }),
+  );
 }

@@ -10,6 +10,7 @@ import { runLogRotation } from "../log-rotation.js";
 import { parseDaemonMessage, ROLE_VARIABLE } from "../messages.js";
 import type { DaemonMessage, DaemonRole } from "../messages.js";
 import { claimPidFile } from "../pid-file.js";
+import { logRuntimeWarnings } from "../runtime-warnings.js";
 import type { PidFile } from "../pid-file.js";
 
 const FORWARDED_SIGNALS = ["SIGTERM", "SIGINT", "SIGHUP"] as const;
@@ -23,6 +24,7 @@ export const WATCHDOG_RESTARTS: RestartPolicy = { firstMs: 500, maxMs: 30_000, s
  */
 export async function runWatchdog(role: DaemonRole): Promise<number> {
   const logger = createLogger({ program: role.program }).child("watchdog");
+  logRuntimeWarnings(logger);
   const supervisor = new Supervisor(WATCHDOG_RESTARTS, systemClock);
   const stopping = new AbortController();
   let child: ChildProcess | undefined;

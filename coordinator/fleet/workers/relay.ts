@@ -5,6 +5,7 @@ import type { RawCall } from "../../../common/grpc/serve-call.js";
 import { createRelayServer } from "../../../common/grpc/server.js";
 import type { RelayServer } from "../../../common/grpc/server.js";
 import type { CertificateSummary } from "../../../common/grpc/sockets/tls-listener.js";
+import { logRuntimeWarnings } from "../../../common/daemon/runtime-warnings.js";
 import { forwardingLogger } from "../../../common/logging/logger.js";
 import { readTlsMaterial } from "../../../common/tls/material.js";
 import type { TlsMaterial } from "../../../common/tls/material.js";
@@ -92,11 +93,13 @@ export class StreamRelay {
     const onChange = this.#tlsListeners.add;
     const tls = { config: names, material, wallMs: Date.now, onChange };
     onChange((next) => (tls.material = next));
+    const logger = forwardingLogger((...line) => this.#batcher.add(["log", ...line]));
+    logRuntimeWarnings(logger);
     this.#server = createRelayServer({
       services: [{ desc: AgentService, handlers: {}, allowedRoles: ["agent"], selfCallable: [] }],
       tls,
       messageBytesMax,
-      logger: forwardingLogger((...line) => this.#batcher.add(["log", ...line])),
+      logger,
       vouchFor: ({ fingerprint }) => this.#trustedFingerprints.has(fingerprint),
       prepareVouch: (certificate) => this.#requestValidation(certificate),
       onCall: (call) => this.#relay(call),
