@@ -180,13 +180,18 @@ test("TLS is verified", async (t) => {
     );
 });
 
-test("a server's own UNAVAILABLE fails the check, also if its text resembles an error code", () => {
-  const error = Object.assign(new Error("unavailable"), {
-    code: status.UNAVAILABLE,
-    details: "DATABASE ERROR",
-  });
+test("an error code makes the check inconclusive only if it is the observer's own", () => {
+  const resultOf = (details: string) => {
+    const error = Object.assign(new Error("unavailable"), { code: status.UNAVAILABLE, details });
+    return summary({ ...evaluateCallError(error, ""), latencyMs: 0 });
+  };
 
-  assert.equal(summary({ ...evaluateCallError(error, ""), latencyMs: 0 }), "failed/notServing");
+  for (const details of ["DATABASE ERROR", "write failed: ENOSPC", "EIO"])
+    assert.equal(resultOf(details), "failed/notServing", details);
+  assert.equal(
+    resultOf("No connection established. Last error: Error: connect EMFILE 127.0.0.1:1"),
+    "inconclusive/internal",
+  );
 });
 
 for (const [bytes, reason, detail] of [

@@ -17,7 +17,7 @@ export function adaptConnector(
     connector.connect = (socket) =>
       connect(sendProxyHeader(socket, header)).catch((cause: unknown) => {
         throw cause instanceof Error && "code" in cause
-          ? new Error(`${String(cause.code)}: ${messageOf(cause)}`, { cause })
+          ? new Error(`TLS handshake failed with ${String(cause.code)}: ${messageOf(cause)}`, { cause })
           : cause;
       });
     return connector;

@@ -59,7 +59,10 @@ function evaluateUnavailable(details: string): ProbeFinding {
     ?.find((word) => word in constants.errno || OTHER_CODES.test(word));
   if (code !== undefined) {
     const { reason, isObserverFault } = reasonOfError(Object.assign(new Error(details), { code }));
-    return { outcome: isObserverFault ? "inconclusive" : "failed", reason, detail: details };
+    if (!isObserverFault) return { outcome: "failed", reason, detail: details };
+    // In a server's own message, a code such as ENOSPC is about the server.
+    if (/^(No connection established|Name resolution failed)/.test(details))
+      return { outcome: "inconclusive", reason, detail: details };
   }
   return { outcome: "failed", reason: reasonOfMessage(details), detail: details };
 }
