@@ -147,6 +147,23 @@ test("a MySQL server that delays its denials holds few connections of a check, a
   await becomes(checker, "failed/refused");
 });
 
+test("a MySQL server that requires TLS passes without advice that could not be followed", async (t) => {
+  let logins = 0;
+  const server = await serve(t, (socket) => {
+    socket.write("\x07\0\0\0\n8.4.0\0");
+    socket.once("data", () => socket.write(Buffer.from("\x0b\0\0\x02\xff\x57\x0cinsecure", "latin1")));
+    socket.once("end", () => logins++);
+  });
+  const checker = check(t, server.addr, { mysql_user: "watcher" });
+  await runOnce(checker);
+  await until(() => logins === 1, "the check has read the refusal");
+
+  const observation = await runOnce(checker);
+
+  assert.equal(summary(observation), "passed");
+  assert.equal("warnings" in observation, false);
+});
+
 test("a server that sends something else is left, even if it never ends its line or closes", async (t) => {
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     const timer = setInterval(() => socket.write("."), 5);

@@ -22,6 +22,8 @@ const TOO_MANY_CONNECTIONS = 1040;
 const HOST_IS_BLOCKED = 1129;
 const HOST_NOT_ALLOWED = 1130;
 const PACKETS_OUT_OF_ORDER = 1156;
+/** With `require_secure_transport`, no account would help. */
+const TLS_REQUIRED = 3159;
 
 /** MariaDB and MySQL 5.7 log every denial. Later versions log a deprecation warning for some client hosts, chosen at random. */
 const DENIED: ProbeFinding = {
@@ -73,7 +75,7 @@ function findingOfLogin(payload: Buffer): ProbeFinding {
   // The responses of MariaDB and MySQL to a PROXY header that they do not accept.
   if (code === HOST_NOT_ALLOWED || code === PACKETS_OUT_OF_ORDER)
     return { outcome: "failed", reason: "protocol", detail };
-  return DENIED;
+  return code === TLS_REQUIRED ? PASSED : DENIED;
 }
 
 function errorOf(payload: Buffer): { readonly code: number; readonly message: string } {
