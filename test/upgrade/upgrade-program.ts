@@ -3,6 +3,7 @@
  * Usage: npm run upgrade-test [-- COMMIT | BUILT_CHECKOUT]
  */
 import { messageOf } from "../../common/errors.js";
+import { installPrograms } from "../../scripts/programs/install.mjs";
 import { oldCheckout } from "./old-checkout.js";
 import { rollingUpgrade } from "./rolling-upgrade.js";
 
@@ -23,6 +24,7 @@ const interrupted = new Promise<never>((_resolve, reject) => {
     process.on(signal, () => reject(new Error(`received ${signal}`)));
 });
 try {
+  await installPrograms(["redis-server", "haproxy"]);
   await Promise.race([
     interrupted,
     oldCheckout(context, process.argv[2] ?? DEFAULT_SOURCE).then((old) => rollingUpgrade(context, old)),
