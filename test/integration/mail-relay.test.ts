@@ -38,7 +38,7 @@ longTest("a relay with a private certificate gets mail, and each TLS error names
     [{ server, tls: true }, /set tls\.ca_file .* tls\.skip_verify/],
     [{ server, ...LOGIN }, /set tls\.ca_file/],
     [{ server: implicit }, /set tls\.ca_file/],
-    [{ server, tls: { ca_file: ca } }, /DNS:box.* \(set tls\.server_name/],
+    [{ server, tls: { ca_file: ca } }, /certificate.* \(set tls\.server_name/],
     [{ server, tls: { ca_file: "/absent" } }, /Cannot read tls\.ca_file "\/absent"/],
     [{ server: `smtps://${REMOTE}:${exim.port}` }, /use smtp:\/\/ in server/],
     [{ server, tls: verified, ...LOGIN, password: "wrong-one" }, /535 .*check username and password/],
