@@ -1,4 +1,5 @@
 import { setMaxListeners } from "node:events";
+import type { Socket } from "node:net";
 import { Server, ServerCredentials, logVerbosity, setLogVerbosity } from "@grpc/grpc-js";
 import type { UntypedHandleCall } from "@grpc/grpc-js";
 import { formatAddress } from "../model/address.js";
@@ -119,7 +120,7 @@ export async function createGrpcServer(options: GrpcServerOptions): Promise<Grpc
     if (listen.port === 0) socket = await openSocket(port);
   } catch (thrown) {
     socket?.close();
-    socket?.destroyConnections();
+    socket?.sockets.forEach((each) => each.destroy());
     listener?.close();
     server.forceShutdown();
     throw thrown instanceof ClusterduckError ? thrown : listenError(listen, thrown as Error);
@@ -133,8 +134,8 @@ export async function createGrpcServer(options: GrpcServerOptions): Promise<Grpc
       socket?.close();
       listener?.close();
       await Promise.all([
-        shutDown(server, graceMs, () => listener?.destroyConnections()),
-        socketServer && shutDown(socketServer, graceMs, () => socket?.destroyConnections()),
+        shutDown(server, graceMs, listener?.sockets),
+        socketServer && shutDown(socketServer, graceMs, socket?.sockets),
       ]);
     },
   };
@@ -157,7 +158,7 @@ export function createRelayServer(options: RelayOptions): RelayServer {
   const listener: TlsListener = createTlsListener(server, { ...options, isForFleet: true });
   return {
     take: (socket) => listener.take(socket),
-    close: () => shutDown(server, GRACE_MS, () => listener.destroyConnections()),
+    close: () => shutDown(server, GRACE_MS, listener.sockets),
   };
 }
 
@@ -192,15 +193,17 @@ function makeServer(options: ServerOptions, stopping: AbortSignal, transport: Ca
   return server;
 }
 
-function shutDown(server: Server, graceMs: number, destroyConnections: () => void): Promise<void> {
+/** @param injected The connections of our own listeners. With Node.js 24 and newer, `tryShutdown` does not wait for them. */
+function shutDown(server: Server, graceMs: number, injected: Iterable<Socket> = []): Promise<void> {
   return new Promise<void>((resolve) => {
     const timer = setTimeout(() => {
       server.forceShutdown();
-      destroyConnections();
+      for (const socket of injected) socket.destroy();
       // grpc-js would wait forever for a session that was already closing.
       resolve();
     }, graceMs);
-    server.tryShutdown(() => {
+    const closings = [...injected].map((socket) => new Promise((done) => void socket.once("close", done)));
+    void Promise.all([...closings, new Promise((done) => server.tryShutdown(done))]).then(() => {
       clearTimeout(timer);
       resolve();
     });

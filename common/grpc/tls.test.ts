@@ -9,6 +9,7 @@ import { connect } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { after, before, test } from "node:test";
 import type { TestContext } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
 import { Client, Metadata, credentials, status } from "@grpc/grpc-js";
 import { AgentService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
@@ -469,4 +470,29 @@ test("a token authenticates without a valid certificate, and an untrusted certif
   assert.equal(await callWithHeader(null), status.UNAUTHENTICATED);
   assert.equal(await callWithHeader("Bearer bad"), status.UNAUTHENTICATED);
   assert.equal(await callWithHeader("Bearer good"), status.OK);
+});
+
+test("a server has closed only when a call in flight has its response", async (t) => {
+  const order: string[] = [];
+  let closing: Promise<unknown> | undefined;
+  const getConfig = async () => {
+    closing = server.close(60_000).then(() => order.push("closed"));
+    await delay(50);
+    order.push("responded");
+    return { yaml: "x" };
+  };
+  const handlers = { getConfig } as unknown as ServiceHandlers<typeof ControlService>;
+  const [tls, clientTls] = await Promise.all([
+    tier.open(await tier.issue("member", "c1"), "member"),
+    tier.open(await tier.issue("client", "alice"), "client"),
+  ]);
+  const services = [bindService(ControlService, handlers, ["client"])];
+  const server = await createGrpcServer({ listen: LOOPBACK, logger: silentLogger, tls, services });
+  const client = createGrpcClient(ControlService, server.address, { tls: clientTls });
+  t.after(() => [client, tls, clientTls].forEach((each) => each.close()));
+
+  assert.equal((await client.call.getConfig({})).yaml, "x");
+  await closing;
+
+  assert.deepEqual(order, ["responded", "closed"]);
 });

@@ -16,7 +16,8 @@ export type SocketListener = {
   readonly path: string;
   /** Stops listening and removes the socket file. Open connections stay. */
   close(): void;
-  destroyConnections(): void;
+  /** The open connections. */
+  readonly sockets: ReadonlySet<Socket>;
 };
 
 /** A umask, so that the socket is created with mode 0600. */
@@ -103,9 +104,7 @@ export async function listenAtSocket(
       clearTimeout(timer);
       close();
     },
-    destroyConnections: () => {
-      for (const socket of sockets) socket.destroy();
-    },
+    sockets,
   };
 }
 

@@ -30,7 +30,8 @@ export type TlsListener = {
   admit(peer: string): void;
   /** Stops listening. Connections stay open only if their handshake is complete. */
   close(): void;
-  destroyConnections(): void;
+  /** The open connections. */
+  readonly sockets: ReadonlySet<Socket>;
 };
 
 /** Whether to trust a certificate that the CA has not signed. Rechecked while the peer is connected. */
@@ -195,9 +196,7 @@ export function createTlsListener(server: Server, options: TlsListenOptions): Tl
       unsubscribe();
       tcpServer.close();
     },
-    destroyConnections: () => {
-      for (const socket of sockets) socket.destroy();
-    },
+    sockets,
   };
 }
 
