@@ -9,8 +9,9 @@ import { sendEvent } from "./events.mjs";
 
 export { mock } from "node:test";
 
-/** Tests may mock the global function. */
+/** Tests may mock the global functions. */
 const nextTurn = setImmediate;
+const startTimer = setTimeout;
 
 /** The registrations of the file that is loading. @type {(() => unknown)[] | null} */
 let pending = null;
@@ -52,6 +53,11 @@ export async function runFiles(files) {
       event,
       (error) => error?.code === "ERR_TEST_NEEDS" || sendEvent({ kind: "uncaught", detail: inspect(error) }),
     );
+  let unfinished = loaded.length;
+  // With nothing left to run, Node 24 waits forever for a pending test. Earlier versions cancel it and exit.
+  process.once("beforeExit", () => {
+    if (unfinished > 0) startTimer(() => process.exit(1), 5_000).unref();
+  });
   for (const { file, registrations } of loaded) {
     void real.describe(file.name, () => {
       real.beforeEach(async ({ name }) => {
@@ -62,6 +68,7 @@ export async function runFiles(files) {
       ({ skip } = file);
       for (const register of registrations) register();
       skip = null;
+      real.after(() => void unfinished--);
     });
   }
 }
