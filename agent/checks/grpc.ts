@@ -22,8 +22,7 @@ import { certificateExpiryMs, loadClientTls } from "../../common/tls/client-opti
 
 const METHOD = "/grpc.health.v1.Health/Check";
 const MAX_MESSAGE_BYTES = 64 * 1024;
-/** grpc-js always sends a server name, and Node.js 25 and newer refuse an IP address as that name. */
-const REFUSES_IP_AS_SNI = Number.parseInt(process.versions.node, 10) >= 25;
+/** grpc-js always sends a server name, and Node.js warns about an IP address as that name, or refuses it. */
 const PLACEHOLDER_SNI = "clusterduck";
 
 type CallResult = {
@@ -99,7 +98,7 @@ class GrpcCheck implements HealthCheck {
     const { address, reach } = this.#context;
     const tls = await loadClientTls(this.#options.tls, address);
     const name = tls?.servername ?? (reach.kind === "tcp" ? reach.host : "");
-    const needsPlaceholder = tls !== undefined && REFUSES_IP_AS_SNI && isIP(name) !== 0;
+    const needsPlaceholder = tls !== undefined && isIP(name) !== 0;
     const channelCredentials =
       tls === undefined
         ? credentials.createInsecure()

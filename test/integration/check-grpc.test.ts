@@ -180,6 +180,22 @@ test("TLS is verified", async (t) => {
     );
 });
 
+test("an IP address is never sent as the TLS server name, which Node warns about", async (t) => {
+  const hellos: string[] = [];
+  const server = await startFakeServer((socket) =>
+    socket.once("data", (hello) => {
+      hellos.push(hello.toString("latin1"));
+      socket.destroy();
+    }),
+  );
+  atEnd(t, () => server.stop());
+
+  await run(check(t, Number(server.addr.split(":")[1]), { tls: true }));
+
+  assert.notEqual(hellos.length, 0);
+  assert.equal(hellos.join().includes("127.0.0.1"), false);
+});
+
 test("an error code makes the check inconclusive only if it is the observer's own", () => {
   const resultOf = (details: string) => {
     const error = Object.assign(new Error("unavailable"), { code: status.UNAVAILABLE, details });
