@@ -105,6 +105,7 @@ class GrpcCheck implements HealthCheck {
         : credentials.createSsl(toBuffer(tls.ca), toBuffer(tls.key), toBuffer(tls.cert), {
             rejectUnauthorized: tls.rejectUnauthorized !== false,
             ...(needsPlaceholder && { checkServerIdentity: (_, cert) => checkServerIdentity(name, cert) }),
+            ...(tls.checkServerIdentity && { checkServerIdentity: tls.checkServerIdentity }),
           });
     adaptConnector(channelCredentials, this.#options.proxy_protocol);
     const servername = needsPlaceholder ? PLACEHOLDER_SNI : tls?.servername;

@@ -1,5 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
+import { checkServerIdentity } from "node:tls";
 import type { ConnectionOptions, PeerCertificate } from "node:tls";
 import type { TlsOption } from "../config/checks/common-options.js";
 import { causedBy } from "../errors.js";
@@ -9,7 +10,7 @@ import type { Address } from "../model/address.js";
 /** The TLS options of a health check, for Node.js and undici. */
 export type ClientTlsOptions = Pick<
   ConnectionOptions,
-  "ca" | "cert" | "key" | "servername" | "rejectUnauthorized"
+  "ca" | "cert" | "key" | "servername" | "checkServerIdentity" | "rejectUnauthorized"
 >;
 
 /**
@@ -27,12 +28,12 @@ export async function loadClientTls(
     readOptionFile(settings.cert_file, "tls.cert_file"),
     readOptionFile(settings.key_file, "tls.key_file"),
   ]);
-  const servername = settings.server_name ?? sniName(address);
+  const name = settings.server_name ?? sniName(address);
   return {
     ...(ca === undefined ? {} : { ca }),
     ...(cert === undefined ? {} : { cert }),
     ...(key === undefined ? {} : { key }),
-    ...(servername === undefined ? {} : { servername }),
+    ...(name === undefined ? {} : nameOptions(name)),
     rejectUnauthorized: settings.skip_verify !== true,
   };
 }
@@ -53,6 +54,12 @@ export async function readOptionFile(path: string | undefined, option: string): 
 export function certificateExpiryMs(certificate: Partial<PeerCertificate> | undefined): number | null {
   const endMs = Date.parse(certificate?.valid_to ?? "");
   return Number.isNaN(endMs) ? null : endMs;
+}
+
+/** An IP address is only verified, because Node.js warns about it as SNI, or refuses it. */
+function nameOptions(name: string): ClientTlsOptions {
+  if (isIP(name) === 0) return { servername: name };
+  return { checkServerIdentity: (_host, certificate) => checkServerIdentity(name, certificate) };
 }
 
 /** SNI must not be an IP address (RFC 6066). Without SNI, Node.js verifies the certificate against the address. */

@@ -6,6 +6,7 @@ import { HealthImplementation } from "grpc-health-check";
 import type { HealthCheck } from "../../agent/checks/check.js";
 import { evaluateCallError } from "../../agent/checks/grpc/grpc-status.js";
 import { createLazyGrpcCheck } from "../../agent/checks/grpc/lazy-check.js";
+import { createTcpCheck } from "../../agent/checks/tcp.js";
 import type { JsonObject } from "../../common/config/json.js";
 import { parseAddress } from "../../common/model/address.js";
 import type { Observation } from "../../common/model/observation.js";
@@ -160,7 +161,7 @@ test("metadata and authority reach the server", async (t) => {
 test("TLS is verified", async (t) => {
   const authority = createAuthority();
   atEnd(t, () => authority.remove());
-  const { cert, key } = authority.issue(["DNS:duck.test", "IP:127.0.0.1"]);
+  const { cert, key } = authority.issue(["DNS:duck.test", "IP:127.0.0.1", "IP:192.0.2.7"]);
   const pair = { cert_chain: Buffer.from(cert), private_key: Buffer.from(key) };
   const { port } = await serve(t, { credentials: ServerCredentials.createSsl(null, [pair]) });
   const trusted = { ca_file: authority.caFile };
@@ -172,6 +173,15 @@ test("TLS is verified", async (t) => {
   );
   assert.equal(summary(await run(check(t, port, { tls: { skip_verify: true } }))), "passed");
   assert.equal(summary(await run(check(t, port, { tls: true }))), "failed/tls");
+  for (const [name, expected] of [
+    ["192.0.2.7", "passed"],
+    ["192.0.2.8", "failed/tls"],
+  ] as const) {
+    const options = { tls: { ...trusted, server_name: name } };
+    const address = parseAddress(`127.0.0.1:${port}`);
+    const tcp = makeCheck(t, createTcpCheck, { type: "tcp", address, options, timeoutMs: TIMEOUT_MS });
+    for (const checker of [check(t, port, options), tcp]) assert.equal(summary(await run(checker)), expected);
+  }
   // Node's message repeats the name, but the error's code decides.
   for (const name of ["other.test", "EMFILE.test"])
     assert.equal(
