@@ -4,7 +4,7 @@ import type { TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { Redis } from "ioredis";
 
-import { sendOnce } from "../../../cli/sentinels/resp-client.js";
+import { errorReplyOf, sendOnce } from "../../../cli/sentinels/resp-client.js";
 import { atEnd } from "../at-end.js";
 import { until } from "../until.js";
 import { blocksOf } from "./markdown.js";
@@ -126,8 +126,13 @@ export class Writer {
   }
 }
 
+/** Reconnects once: the `Writer` also writes to former primaries, which therefore disconnect their clients. */
 export function send(port: number, command: string, ...args: readonly string[]): Promise<unknown> {
-  return sendOnce("Redis", { address: `127.0.0.1:${port}`, tls: false, login: {} }, command, ...args);
+  const attempt = () =>
+    sendOnce("Redis", { address: `127.0.0.1:${port}`, tls: false, login: {} }, command, ...args);
+  return attempt().catch((thrown: unknown) =>
+    errorReplyOf(thrown) === "" ? attempt() : Promise.reject(thrown),
+  );
 }
 
 /** Waits until every server has all of these writes. */
