@@ -12,6 +12,7 @@ import type { ActionConfig } from "../../common/config/schema/triggers/action.js
 import type { TriggerConfig } from "../../common/config/schema/triggers/trigger.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { silentLogger } from "../../common/logging/logger.js";
+import { atEnd } from "../../test/support/at-end.js";
 import { clusterOf, nodeOf, triggerOf } from "../../test/support/cluster-config.js";
 import { machineReplica } from "../../test/support/machine-replica.js";
 import { respondWith, startReceiver } from "../../test/support/receiver.js";
@@ -343,7 +344,7 @@ type Fixture = Awaited<ReturnType<typeof setUp>>;
 
 async function setUp(t: TestContext) {
   const dir = await mkdtemp(join(tmpdir(), "clusterduck-triggers-"));
-  t.after(() => rm(dir, { recursive: true }));
+  atEnd(t, () => rm(dir, { recursive: true }));
   const path = join(dir, "out");
   const command = `f() { echo "$*" >> ${path}; }; f`;
   const lines = async (): Promise<readonly string[]> => {
@@ -370,7 +371,7 @@ function run(
     dir,
     ...more,
   });
-  t.after(() => runner.stop(0));
+  atEnd(t, () => runner.stop(0));
   return runner;
 }
 

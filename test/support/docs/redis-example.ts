@@ -130,9 +130,10 @@ export class Writer {
 export function send(port: number, command: string, ...args: readonly string[]): Promise<unknown> {
   const attempt = () =>
     sendOnce("Redis", { address: `127.0.0.1:${port}`, tls: false, login: {} }, command, ...args);
-  return attempt().catch((thrown: unknown) =>
-    errorReplyOf(thrown) === "" ? attempt() : Promise.reject(thrown),
-  );
+  return attempt().catch((thrown: unknown) => {
+    if (errorReplyOf(thrown) !== "") throw thrown;
+    return attempt();
+  });
 }
 
 /** Waits until every server has all of these writes. */
