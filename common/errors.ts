@@ -95,3 +95,8 @@ export function assertNever(value: never): never {
 export function invalidArgument(what: string, expected: string, hint?: string): ClusterduckError {
   return new ClusterduckError("INVALID_ARGUMENT", `Invalid ${what}: expected ${expected}`, { hint });
 }
+
+/** A failure that we detect ourselves, with the code that Node.js or the operating system would give it. */
+export function systemError(code: string, message: string): Error {
+  return Object.assign(new Error(message), { code });
+}

@@ -5,6 +5,7 @@ import { moduleOptions } from "../../common/config/checks/module.js";
 import type { JsonObject } from "../../common/config/json.js";
 import { ModuleHost } from "../../common/extension/module-host.js";
 import type { HostResult } from "../../common/extension/module-host.js";
+import { systemError } from "../../common/errors.js";
 import { inheritedEnvironment } from "../../common/system/inherited-environment.js";
 import { formatAddress } from "../../common/model/address.js";
 import type { Observation } from "../../common/model/observation.js";
@@ -79,7 +80,7 @@ function toObservation(response: HostResult, name: string, latencyMs: number): O
   if (response.kind === "broken" || response.isBug === true)
     return observerFault(`extension "${name}": ${detail}`, latencyMs);
   const { code = "" } = response;
-  const { reason, isObserverFault } = reasonOfError(Object.assign(new Error(detail), { code }));
+  const { reason, isObserverFault } = reasonOfError(systemError(code, detail));
   if (!isObserverFault) return { outcome: "failed", reason, detail, latencyMs };
   // System errors (no file descriptors, resolver timeout) are this host's fault. Any other error code is the module's
   // way to fail the node.

@@ -1,5 +1,5 @@
 /** Classifies socket, DNS, TLS and HTTP errors as failures of the service or faults of the observer. */
-import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { ClusterduckError, messageOf, systemError } from "../../common/errors.js";
 import type { Observation, CheckReason } from "../../common/model/observation.js";
 
 export type ErrorReason = {
@@ -87,7 +87,7 @@ export function observerFault(detail: string, latencyMs = 0): Observation {
 
 /** The node closed the connection cleanly, but too early. */
 export function closedError(message = "the server closed the connection"): Error {
-  return Object.assign(new Error(message), { code: "ERR_SOCKET_CLOSED" });
+  return systemError("ERR_SOCKET_CLOSED", message);
 }
 
 function reasonOfCode(code: string): Omit<ErrorReason, "detail"> | undefined {

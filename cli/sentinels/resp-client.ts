@@ -4,7 +4,7 @@ import { Redis } from "ioredis";
 import { systemClock } from "../../common/async/clock.js";
 import { raceDeadline } from "../../common/async/deadline.js";
 import type { TlsOption } from "../../common/config/checks/common-options.js";
-import { ClusterduckError, messageOf, invalidArgument } from "../../common/errors.js";
+import { ClusterduckError, messageOf, invalidArgument, systemError } from "../../common/errors.js";
 import { transportReason } from "../../common/grpc/transport-error.js";
 import type { TransportReason } from "../../common/grpc/transport-error.js";
 import { parseAddress } from "../../common/model/address.js";
@@ -54,7 +54,7 @@ export async function openClient(
         redis.call(command.toLowerCase(), ...args),
         TIMED_OUT,
       );
-      if (reply === TIMED_OUT) throw Object.assign(new Error("Command timed out"), { code: "ETIMEDOUT" });
+      if (reply === TIMED_OUT) throw systemError("ETIMEDOUT", "Command timed out");
       return reply;
     } catch (cause) {
       const isReply = cause instanceof Error && cause.name === "ReplyError";

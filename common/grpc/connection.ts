@@ -3,7 +3,7 @@ import type { ClientHttp2Session } from "node:http2";
 import { connect as connectPlain } from "node:net";
 import type { Socket } from "node:net";
 import { systemClock } from "../async/clock.js";
-import { ClusterduckError, messageOf } from "../errors.js";
+import { ClusterduckError, messageOf, systemError } from "../errors.js";
 import { formatAddress, parseAddress } from "../model/address.js";
 import type { Address } from "../model/address.js";
 import { findControlSocket } from "../net/local-socket.js";
@@ -97,7 +97,7 @@ export class GrpcConnection {
     return new Promise((resolve, reject) => {
       const startTimeout = (limitMs: number) =>
         systemClock.deadline(limitMs, () => {
-          session.destroy(socketError("ETIMEDOUT", `no connection within ${Math.round(limitMs)} ms`));
+          session.destroy(systemError("ETIMEDOUT", `no connection within ${Math.round(limitMs)} ms`));
           // The session waits for its socket to end, which takes two minutes if the host drops packets.
           socket.destroy();
         });
@@ -111,7 +111,7 @@ export class GrpcConnection {
       session.on("error", reject);
       session.once("close", () => {
         cancel();
-        reject(socketError("ECONNRESET", "the server closed the connection immediately"));
+        reject(systemError("ECONNRESET", "the server closed the connection immediately"));
       });
       // Wait for SETTINGS: a hung server can accept a connection and never respond.
       session.once("remoteSettings", () => {
@@ -122,11 +122,6 @@ export class GrpcConnection {
       });
     });
   }
-}
-
-/** A failure that we detect ourselves, with the code that the operating system would give it. */
-function socketError(code: "ETIMEDOUT" | "ECONNRESET", message: string): Error {
-  return Object.assign(new Error(message), { code });
 }
 
 /** Detects a dead peer with HTTP/2 pings. */
@@ -152,7 +147,7 @@ function keepAlive(session: ClientHttp2Session, socket: Socket, options: GrpcCon
     };
     const giveUp = (): void => {
       session.destroy(
-        socketError("ETIMEDOUT", `no keepalive response within ${intervalMs + overdueGraceMs} ms`),
+        systemError("ETIMEDOUT", `no keepalive response within ${intervalMs + overdueGraceMs} ms`),
       );
       scheduleNext();
     };

@@ -1,7 +1,7 @@
 /** Converts the result of a gRPC health call into an observation without its latency. */
 import { constants } from "node:os";
 import { status as Status, type ServiceError } from "@grpc/grpc-js";
-import { messageOf } from "../../../common/errors.js";
+import { messageOf, systemError } from "../../../common/errors.js";
 import type { CheckReason } from "../../../common/model/observation.js";
 import { HealthCheckResponse_ServingStatus as ServingStatus } from "../../../proto/gen/grpc/health/v1/health_pb.js";
 import type { ProbeFinding } from "../check.js";
@@ -58,7 +58,7 @@ function evaluateUnavailable(details: string): ProbeFinding {
     .match(/\b[A-Z][A-Z_\d]+\b/g)
     ?.find((word) => word in constants.errno || OTHER_CODES.test(word));
   if (code !== undefined) {
-    const { reason, isObserverFault } = reasonOfError(Object.assign(new Error(details), { code }));
+    const { reason, isObserverFault } = reasonOfError(systemError(code, details));
     if (!isObserverFault) return { outcome: "failed", reason, detail: details };
     // In a server's own message, a code such as ENOSPC is about the server.
     if (/^(No connection established|Name resolution failed)/.test(details))

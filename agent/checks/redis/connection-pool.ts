@@ -1,3 +1,4 @@
+import { systemError } from "../../../common/errors.js";
 import { toConnectionError } from "../../../common/redis/resp/connection-error.js";
 import type { ConnectionError } from "../../../common/redis/resp/connection-error.js";
 import type { RedisConnection } from "../../../common/redis/resp/connection.js";
@@ -85,7 +86,5 @@ function isIdle({ connection, users }: Slot): boolean {
 
 /** The error for runs that still wait on a connection we close. A timeout, since the server did not close it. */
 export function abandonedError(): ConnectionError {
-  return toConnectionError(
-    Object.assign(new Error("timed out waiting for a response"), { code: "ETIMEDOUT" }),
-  );
+  return toConnectionError(systemError("ETIMEDOUT", "timed out waiting for a response"));
 }

@@ -1,6 +1,7 @@
 import { connect, type Socket } from "node:net";
 import { connect as connectTls, TLSSocket } from "node:tls";
 import { systemClock } from "../../async/clock.js";
+import { systemError } from "../../errors.js";
 import type { Address } from "../../model/address.js";
 import { sendProxyHeader, type ProxyProtocol } from "../../net/proxy-header.js";
 import { sharedReads } from "../../net/shared-reads.js";
@@ -197,7 +198,7 @@ export class RedisConnection {
     plain.setNoDelay(true);
     // Cleared once connected, because the listeners would retain the deadline for as long as the socket is open.
     let cancelDeadline: (() => void) | null = systemClock.deadline(CONNECT_TIMEOUT_MS, () =>
-      this.destroy(toConnectionError(Object.assign(new Error("connect ETIMEDOUT"), { code: "ETIMEDOUT" }))),
+      this.destroy(toConnectionError(systemError("ETIMEDOUT", "connect ETIMEDOUT"))),
     );
     plain.once("connect", () => {
       const { localAddress, remoteAddress } = plain;
