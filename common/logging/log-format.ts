@@ -1,4 +1,5 @@
 import { tryOr } from "../errors.js";
+import { sanitize } from "../text/sanitize.js";
 
 /** A JSON log line prepared for display in a terminal or the web UI. */
 export type ParsedLogLine = {
@@ -32,18 +33,18 @@ export function parseLogLine(json: string): ParsedLogLine | null {
   };
 }
 
-/** Simple strings are printed bare. Others are quoted as JSON, which also escapes control characters. */
+/** Simple strings are printed bare. Others are quoted as JSON, with control characters escaped. */
 export function formatLogField(value: unknown): string {
   if (typeof value === "string" && /^[0-9a-f]{64}$/.test(value)) return value.slice(0, HASH_DIGITS);
   if (typeof value === "number") return roundedNumber(value);
   if (Array.isArray(value)) return `[${value.map(formatLogField).join("; ")}]`;
   if (typeof value === "object" && value !== null) {
     return Object.entries(value)
-      .map(([key, each]) => `${key}=${formatLogField(each)}`)
+      .map(([key, each]) => `${formatLogField(key)}=${formatLogField(each)}`)
       .join(" ");
   }
   if (typeof value === "string" && /^[\p{L}\p{N}_.:/@%+[\]-]+$/u.test(value)) return value;
-  return JSON.stringify(value) ?? "undefined";
+  return sanitize(JSON.stringify(value) ?? "undefined", { hasColours: false });
 }
 
 /** Three significant digits, but never fewer than the integer part has: `1250`, `12.3`, `0.00457`. */

@@ -181,3 +181,13 @@ test("a JSON line has no character that a reader could take for a line break", (
   assert.match(lines.join(""), /^[ -~]+\n$/);
   assert.equal(parsed()[0]?.["name"], name);
 });
+
+test("a text line has no such character either, nor one that controls a terminal", () => {
+  const lines = [];
+  const logger = createLogger({ program: "test", isTextFormat: true, write: (line) => lines.push(line) });
+  const name = "a\u2028b\u0085c\u009b2Jd\u202ee\u001b[31m";
+
+  logger.warn("envoy.refused", { name, metadata: { [name]: 1, "line\nbreak": 2 } });
+
+  assert.match(lines.join(""), /^[ -~]+\n$/);
+});
