@@ -149,12 +149,15 @@ class GrpcCheck implements HealthCheck {
         metadata,
         (error, response) => {
           signal.removeEventListener("abort", onAbort);
+          error?.metadata.merge(headers);
           if (error !== null) return reject(error);
           if (response === undefined) return reject(new Error("the health service sent no response"));
           const certificateEndMs = certificateExpiryMs(call.getAuthContext()?.sslPeerCertificate);
           resolve({ response, certificateEndMs });
         },
       );
+      let headers = new Metadata();
+      call.once("metadata", (received) => (headers = received));
       const onAbort = (): void => call.cancel();
       if (signal.aborted) onAbort();
       signal.addEventListener("abort", onAbort, { once: true });

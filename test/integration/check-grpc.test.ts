@@ -1,7 +1,14 @@
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import { test, type TestContext } from "node:test";
-import { Server, ServerCredentials, status, type ServerUnaryCall, type sendUnaryData } from "@grpc/grpc-js";
+import {
+  Metadata,
+  Server,
+  ServerCredentials,
+  status,
+  type ServerUnaryCall,
+  type sendUnaryData,
+} from "@grpc/grpc-js";
 import { HealthImplementation } from "grpc-health-check";
 import type { HealthCheck } from "../../agent/checks/check.js";
 import { evaluateCallError } from "../../agent/checks/grpc/grpc-status.js";
@@ -206,18 +213,40 @@ test("an IP address is never sent as the TLS server name, which Node warns about
   assert.equal(hellos.join().includes("127.0.0.1"), false);
 });
 
-test("an error code makes the check inconclusive only if it is the observer's own", () => {
-  const resultOf = (details: string) => {
-    const error = Object.assign(new Error("unavailable"), { code: status.UNAVAILABLE, details });
-    return summary({ ...evaluateCallError(error, ""), latencyMs: 0 });
+test("a server's own UNAVAILABLE means that it is not serving, whatever error it quotes", async (t) => {
+  let [details, sendsHeaders] = ["", false];
+  const server = new Server();
+  const unchanged = (bytes) => bytes;
+  const respond = (call, callback) => {
+    if (sendsHeaders) call.sendMetadata(new Metadata());
+    callback({ code: status.UNAVAILABLE, details });
   };
+  server.register("/grpc.health.v1.Health/Check", respond, unchanged, unchanged, "unary");
+  atEnd(t, () => server.forceShutdown());
+  const checker = check(t, await listen(server, 0, ServerCredentials.createInsecure()));
 
-  for (const details of ["DATABASE ERROR", "write failed: ENOSPC", "EIO"])
-    assert.equal(resultOf(details), "failed/notServing", details);
-  assert.equal(
-    resultOf("No connection established. Last error: Error: connect EMFILE 127.0.0.1:1"),
-    "inconclusive/internal",
-  );
+  for (sendsHeaders of [false, true])
+    for (details of [
+      "DATABASE ERROR",
+      "write failed: ENOSPC",
+      "EIO",
+      "db: connect ECONNREFUSED 192.0.2.5:5432",
+      "No connection established. Last error: Error: connect EMFILE 192.0.2.5:1",
+      "Name resolution failed for target dns:db: EAI_AGAIN",
+      "upstream connect error",
+    ])
+      assert.equal(summary(await run(checker)), "failed/notServing", details);
+});
+
+test("the observer's lack of file descriptors is no evidence against the server", () => {
+  const details = "No connection established. Last error: Error: connect EMFILE 127.0.0.1:1";
+  const error = Object.assign(new Error(details), {
+    code: status.UNAVAILABLE,
+    details,
+    metadata: new Metadata(),
+  });
+
+  assert.equal(summary({ ...evaluateCallError(error, ""), latencyMs: 0 }), "inconclusive/internal");
 });
 
 for (const [bytes, reason, detail] of [

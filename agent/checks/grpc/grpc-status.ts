@@ -22,7 +22,10 @@ export function evaluateCallError(thrown: unknown, service: string): ProbeFindin
   const { details } = thrown;
   switch (thrown.code) {
     case Status.UNAVAILABLE:
-      return evaluateUnavailable(details);
+      // Only a response has headers. Its message may quote the errors of the server's own dependencies.
+      return thrown.metadata.get("content-type").length > 0
+        ? { outcome: "failed", reason: "notServing", detail: details }
+        : evaluateConnectionFailure(details);
     case Status.NOT_FOUND:
       return {
         outcome: "failed",
@@ -53,18 +56,13 @@ export function evaluateCallError(thrown: unknown, service: string): ProbeFindin
 }
 
 /** grpc-js reports the cause of a connection failure only in the message text. */
-function evaluateUnavailable(details: string): ProbeFinding {
+function evaluateConnectionFailure(details: string): ProbeFinding {
   const code = details
     .match(/\b[A-Z][A-Z_\d]+\b/g)
     ?.find((word) => word in constants.errno || OTHER_CODES.test(word));
-  if (code !== undefined) {
-    const { reason, isObserverFault } = reasonOfError(systemError(code, details));
-    if (!isObserverFault) return { outcome: "failed", reason, detail: details };
-    // In a server's own message, a code such as ENOSPC is about the server.
-    if (/^(No connection established|Name resolution failed)/.test(details))
-      return { outcome: "inconclusive", reason, detail: details };
-  }
-  return { outcome: "failed", reason: reasonOfMessage(details), detail: details };
+  if (code === undefined) return { outcome: "failed", reason: reasonOfMessage(details), detail: details };
+  const { reason, isObserverFault } = reasonOfError(systemError(code, details));
+  return { outcome: isObserverFault ? "inconclusive" : "failed", reason, detail: details };
 }
 
 const OTHER_CODES = /^(ENOTFOUND$|EAI_|CERT_|UNABLE_TO_|ERR_(TLS|SSL)_)|_SIGNED_CERT/;
@@ -76,7 +74,6 @@ const REASON_OF_MESSAGE: readonly (readonly [pattern: RegExp, reason: CheckReaso
   [/connection dropped|connection closed|disconnected|session|goaway|rst_stream|stream/i, "closed"],
 ];
 
-/** An unrecognized message comes from the server itself, which is running but unavailable. */
 function reasonOfMessage(details: string): CheckReason {
   return REASON_OF_MESSAGE.find(([pattern]) => pattern.test(details))?.[1] ?? "notServing";
 }
