@@ -1,5 +1,5 @@
 import { setMaxListeners } from "node:events";
-import type { Socket } from "node:net";
+import type { Server as NetServer, Socket } from "node:net";
 import { Server, ServerCredentials, logVerbosity, setLogVerbosity } from "@grpc/grpc-js";
 import type { UntypedHandleCall } from "@grpc/grpc-js";
 import { formatAddress } from "../model/address.js";
@@ -7,6 +7,7 @@ import type { ListenConfig } from "../config/schema/values.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import type { Logger } from "../logging/logger.js";
 import { bindableHost } from "../net/dual-stack.js";
+import { trackSockets } from "../net/server-lifecycle.js";
 import { assertMayListen } from "../tls/require-tls.js";
 import type { TlsSource } from "../tls/source.js";
 import type { Caller } from "../auth/roles.js";
@@ -125,6 +126,7 @@ export async function createGrpcServer(options: GrpcServerOptions): Promise<Grpc
     server.forceShutdown();
     throw thrown instanceof ClusterduckError ? thrown : listenError(listen, thrown as Error);
   }
+  const sockets = listener?.sockets ?? trackBoundSockets(server);
   const address = formatAddress({ kind: "tcp", host: listen.host, port });
   return {
     address,
@@ -134,7 +136,7 @@ export async function createGrpcServer(options: GrpcServerOptions): Promise<Grpc
       socket?.close();
       listener?.close();
       await Promise.all([
-        shutDown(server, graceMs, listener?.sockets),
+        shutDown(server, graceMs, sockets),
         socketServer && shutDown(socketServer, graceMs, socket?.sockets),
       ]);
     },
@@ -193,16 +195,27 @@ function makeServer(options: ServerOptions, stopping: AbortSignal, transport: Ca
   return server;
 }
 
-/** @param injected The connections of our own listeners. With Node.js 24 and newer, `tryShutdown` does not wait for them. */
-function shutDown(server: Server, graceMs: number, injected: Iterable<Socket> = []): Promise<void> {
+/** The connections at the ports that grpc-js has bound, one per address of the host. It has no API for them. */
+function trackBoundSockets(server: Server): ReadonlySet<Socket> {
+  const sockets = new Set<Socket>();
+  for (const bound of (server["http2Servers"] as ReadonlyMap<NetServer, unknown>).keys())
+    trackSockets(bound, sockets);
+  return sockets;
+}
+
+/**
+ * @param sockets The server's connections. `forceShutdown` leaves them open until their peers close them, and with
+ * Node.js 24 and newer, `tryShutdown` does not wait for injected ones.
+ */
+function shutDown(server: Server, graceMs: number, sockets: Iterable<Socket> = []): Promise<void> {
   return new Promise<void>((resolve) => {
     const timer = setTimeout(() => {
       server.forceShutdown();
-      for (const socket of injected) socket.destroy();
+      for (const socket of sockets) socket.destroy();
       // grpc-js would wait forever for a session that was already closing.
       resolve();
     }, graceMs);
-    const closings = [...injected].map((socket) => new Promise((done) => void socket.once("close", done)));
+    const closings = [...sockets].map((socket) => new Promise((done) => void socket.once("close", done)));
     void Promise.all([...closings, new Promise((done) => server.tryShutdown(done))]).then(() => {
       clearTimeout(timer);
       resolve();

@@ -8,6 +8,7 @@ import { ServerCredentials } from "@grpc/grpc-js";
 import type { Server } from "@grpc/grpc-js";
 import { ClusterduckError, hasCode, messageOf } from "../../errors.js";
 import { probeSocket, removeDeadSockets } from "../../net/dead-sockets.js";
+import { trackSockets } from "../../net/server-lifecycle.js";
 import { fileIdentity, markNamespace, unmarkNamespace } from "../../net/socket-namespace.js";
 import { systemClock } from "../../async/clock.js";
 import { untilRoundMs } from "../../async/repeat.js";
@@ -38,12 +39,8 @@ export async function listenAtSocket(
 ): Promise<SocketListener> {
   const gid = group === null ? null : resolveGroupId(group);
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
-  const sockets = new Set<Socket>();
-  const acceptor = createServer((socket) => {
-    sockets.add(socket);
-    socket.once("close", () => sockets.delete(socket)).on("error", () => undefined);
-    injector.injectConnection(socket);
-  });
+  const acceptor = createServer((socket) => injector.injectConnection(socket.on("error", () => undefined)));
+  const sockets = trackSockets(acceptor);
   // A failed accept, such as EMFILE, affects only that client.
   acceptor.on("error", () => undefined);
   let path = "";

@@ -9,7 +9,7 @@ import { ClusterduckError, messageOf } from "../../errors.js";
 import type { Logger } from "../../logging/logger.js";
 import { limitConnections } from "../../net/connection-limit.js";
 import { peerIpOf } from "../../net/dual-stack.js";
-import { listenOnPort } from "../../net/server-lifecycle.js";
+import { listenOnPort, trackSockets } from "../../net/server-lifecycle.js";
 import { describeCertificate, parsePeerCertificate } from "../../tls/certificate.js";
 import type { Certificate } from "../../tls/certificate.js";
 import { offersStream, readClientHello } from "../../tls/client-hello.js";
@@ -28,7 +28,7 @@ export type TlsListener = {
   refusalOf(peer: string): ClusterduckError | null;
   /** Keeps a peer's connection open because it sent a valid token. Its calls without a token are still refused. */
   admit(peer: string): void;
-  /** Stops listening. Connections stay open only if their handshake is complete. */
+  /** Stops listening. A connection that finishes its handshake later is dropped. */
   close(): void;
   /** The open connections. */
   readonly sockets: ReadonlySet<Socket>;
@@ -82,6 +82,7 @@ export function createTlsListener(server: Server, options: TlsListenOptions): Tl
   });
 
   const tcpServer = createTcpServer();
+  const sockets = trackSockets(tcpServer);
   const port = (): number | undefined => (tcpServer.address() as AddressInfo | null)?.port;
   limitConnections(tcpServer, {
     isForFleet: options.isForFleet,
@@ -95,7 +96,7 @@ export function createTlsListener(server: Server, options: TlsListenOptions): Tl
     if (socket.on("error", () => undefined).destroyed) return;
     if (streams?.isAccepting() !== true) return void tlsServer.emit("connection", socket);
     readClientHello(socket, HANDSHAKE_TIMEOUT_MS, (clientHello) => {
-      if (offersStream(clientHello) && streams.take(socket, clientHello)) return;
+      if (offersStream(clientHello) && streams.take(socket, clientHello)) return void sockets.delete(socket);
       socket.unshift(clientHello);
       tlsServer.emit("connection", socket);
     });
@@ -130,11 +131,9 @@ export function createTlsListener(server: Server, options: TlsListenOptions): Tl
     if (unauthenticated.length > UNAUTHENTICATED_MAX) chooseEviction(unauthenticated)?.socket.destroy();
   };
 
-  const sockets = new Set<TLSSocket>();
   let isClosed = false;
   const onSecureConnection = async (socket: TLSSocket): Promise<void> => {
-    sockets.add(socket);
-    socket.once("close", () => sockets.delete(socket)).on("error", () => undefined);
+    socket.on("error", () => undefined);
     // grpc-js requests the certificate for every call, and Node.js converts it each time. In TLS 1.3 it cannot change.
     const presented = socket.getPeerCertificate(true);
     socket.getPeerCertificate = () => presented;
@@ -168,9 +167,11 @@ export function createTlsListener(server: Server, options: TlsListenOptions): Tl
       socket.destroy();
     });
   });
-  tlsServer.on("tlsClientError", (error, socket) =>
-    logRefusal(socket, { reason: describeHandshakeError(error) }),
-  );
+  tlsServer.on("tlsClientError", (error, socket) => {
+    logRefusal(socket, { reason: describeHandshakeError(error) });
+    // After the handshake timeout, Node.js leaves the connection open.
+    socket.destroy();
+  });
   const unsubscribe = tls.onChange((material) => tlsServer.setSecureContext(tlsServerOptions(material)));
 
   return {

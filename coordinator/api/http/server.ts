@@ -17,6 +17,7 @@ import { limitConnections } from "../../../common/net/connection-limit.js";
 import { bindableHost } from "../../../common/net/dual-stack.js";
 import { isLoopbackHost } from "../../../common/net/loopback.js";
 import { admitPipelined } from "../../../common/net/pipelining.js";
+import { trackSockets } from "../../../common/net/server-lifecycle.js";
 import { readCertificate } from "../../../common/tls/certificate.js";
 import { assertMayListen } from "../../../common/tls/require-tls.js";
 import { tlsServerOptions } from "../../../common/tls/material.js";
@@ -106,6 +107,9 @@ export async function startHttpServer(listen: ListenConfig, options: HttpServerO
           },
         });
   limitConnections(server.server, { isLoopback: isLoopbackHost(listen.host) });
+  // `forceCloseConnections` misses those in their TLS handshake.
+  const sockets = trackSockets(server.server);
+  server.addHook("preClose", async () => sockets.forEach((socket) => socket.destroy()));
   serializePipelined(server);
   server.setNotFoundHandler((request, reply) => sendProblem(reply, notFoundError(request)));
   rejectCrossSiteRequests(server, options.access, secure !== null);

@@ -6,6 +6,7 @@ import type { ListenConfig } from "../../../common/config/schema/values.js";
 import { limitConnections } from "../../../common/net/connection-limit.js";
 import { bindableHost } from "../../../common/net/dual-stack.js";
 import { isLoopbackHost } from "../../../common/net/loopback.js";
+import { closeServer, trackSockets } from "../../../common/net/server-lifecycle.js";
 import { nextTurn } from "../../../common/async/next-turn.js";
 import { UNFRAGMENTED_BYTES, withLengthPrefix } from "./dns-message.js";
 import { DnsResponder } from "./dns-responder.js";
@@ -37,23 +38,20 @@ export async function serveDns(
     if (from.port === 0 || data.length > QUERY_BYTES_MAX) return;
     void respond(data, { address: from.address, isTcp: false }, from.port);
   });
-  const sockets = new Set<Socket>();
   // Some clients half-close the connection as soon as they have sent the query.
   const tcpServer = createServer({ allowHalfOpen: true }, (socket) => {
-    sockets.add(socket);
-    socket.once("close", () => sockets.delete(socket));
     socket.on("error", () => socket.destroy());
     socket.setTimeout(IDLE_TIMEOUT_MS, () => socket.destroy());
     void serveConnection(socket, responder).catch(() => socket.destroy());
   });
+  const sockets = trackSockets(tcpServer);
   limitConnections(tcpServer, { isLoopback: isLoopbackHost(host) });
   let isClosed = false;
   const close = async (): Promise<void> => {
     isClosed = true;
     responder.close();
-    for (const socket of sockets) socket.destroy();
     udpSocket.close();
-    if (tcpServer.listening) await new Promise((resolve) => tcpServer.close(resolve));
+    await closeServer(tcpServer, sockets);
   };
   try {
     udpSocket.bind(port, host);

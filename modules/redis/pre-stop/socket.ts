@@ -6,7 +6,7 @@ import type { Socket } from "node:net";
 import { causedBy, messageOf } from "../../../common/errors.js";
 import { limitConnections } from "../../../common/net/connection-limit.js";
 import { probeSocket } from "../../../common/net/dead-sockets.js";
-import { closeServer } from "../../../common/net/server-lifecycle.js";
+import { closeServer, trackSockets } from "../../../common/net/server-lifecycle.js";
 import { createRequestReader } from "../sentinel/request-reader.js";
 import { OK, encodeResp } from "../sentinel/resp-value.js";
 import type { RespValue } from "../sentinel/resp-value.js";
@@ -25,11 +25,8 @@ export async function servePreStopSocket(
   path: string,
   onStop: StopHandler,
 ): Promise<{ close(): Promise<void> }> {
-  const sockets = new Set<Socket>();
-  const server = createServer((socket) => {
-    sockets.add(socket.once("close", () => sockets.delete(socket)));
-    serveClient(socket, onStop);
-  });
+  const server = createServer((socket) => serveClient(socket, onStop));
+  const sockets = trackSockets(server);
   limitConnections(server, { isLoopback: true });
   try {
     if (Buffer.byteLength(path) > PATH_BYTES_MAX) throw new Error(`the path exceeds ${PATH_BYTES_MAX} bytes`);

@@ -4,7 +4,7 @@ import type { Clock } from "../../../common/async/clock.js";
 import type { SentinelConfig } from "../../../common/config/schema/modules/sentinel.js";
 import { causedBy } from "../../../common/errors.js";
 import { peerIpOf } from "../../../common/net/dual-stack.js";
-import { closeServer, listenOnPort } from "../../../common/net/server-lifecycle.js";
+import { closeServer, listenOnPort, trackSockets } from "../../../common/net/server-lifecycle.js";
 import { announcementsOf, messagesFor } from "./announcements.js";
 import { encodeResp } from "./resp-value.js";
 import type { RespValue } from "./resp-value.js";
@@ -152,6 +152,7 @@ export async function startSentinel(options: SentinelOptions): Promise<SentinelS
   });
   const unsubscribe = clusters.onChange((events) => events.forEach(announce));
   const { server, stop } = await createListener(config.tls, clock, serve);
+  const sockets = trackSockets(server);
   // There is no limit per address, because a whole fleet can be behind one NAT.
   server.on("drop", capacity.onRefusal).maxConnections = capacity.clientsMax + REFUSING_MAX;
   // The backlog is large, because all clients connect at the same time after a failover.
@@ -169,7 +170,7 @@ export async function startSentinel(options: SentinelOptions): Promise<SentinelS
       reachability.close();
       closing.abort();
       stop();
-      await closeServer(server, clients.keys());
+      await closeServer(server, sockets);
     },
   };
 }
