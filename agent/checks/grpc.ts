@@ -1,4 +1,5 @@
 import { isIP } from "node:net";
+import { checkServerIdentity } from "node:tls";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { Client, connectivityState, credentials, Metadata, type ChannelOptions } from "@grpc/grpc-js";
 import { systemClock, type Clock } from "../../common/async/clock.js";
@@ -96,15 +97,18 @@ class GrpcCheck implements HealthCheck {
   async #open(): Promise<Client> {
     const { address, reach } = this.#context;
     const tls = await loadClientTls(this.#options.tls, address);
+    const name = tls?.servername ?? (reach.kind === "tcp" ? reach.host : "");
+    const needsPlaceholder = tls !== undefined && isIP(name) !== 0;
     const channelCredentials =
       tls === undefined
         ? credentials.createInsecure()
         : credentials.createSsl(toBuffer(tls.ca), toBuffer(tls.key), toBuffer(tls.cert), {
             rejectUnauthorized: tls.rejectUnauthorized !== false,
+            ...(needsPlaceholder && { checkServerIdentity: (_, cert) => checkServerIdentity(name, cert) }),
             ...(tls.checkServerIdentity && { checkServerIdentity: tls.checkServerIdentity }),
           });
     adaptConnector(channelCredentials, this.#options.proxy_protocol);
-    const servername = tls?.checkServerIdentity ? PLACEHOLDER_SNI : tls?.servername;
+    const servername = needsPlaceholder ? PLACEHOLDER_SNI : tls?.servername;
     const client = new Client(targetOf(reach), channelCredentials, this.#channelOptions(servername));
     this.#clients.add(client);
     return client;

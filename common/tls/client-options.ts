@@ -28,7 +28,7 @@ export async function loadClientTls(
     readOptionFile(settings.cert_file, "tls.cert_file"),
     readOptionFile(settings.key_file, "tls.key_file"),
   ]);
-  const name = settings.server_name ?? (address.kind === "tcp" ? publicHost(address.host) : undefined);
+  const name = settings.server_name ?? sniName(address);
   return {
     ...(ca === undefined ? {} : { ca }),
     ...(cert === undefined ? {} : { cert }),
@@ -56,8 +56,13 @@ export function certificateExpiryMs(certificate: Partial<PeerCertificate> | unde
   return Number.isNaN(endMs) ? null : endMs;
 }
 
-/** An IP address is only verified. SNI must not be one (RFC 6066), and Node.js warns about it or refuses it. */
+/** An IP address is only verified, because Node.js warns about it as SNI, or refuses it. */
 function nameOptions(name: string): ClientTlsOptions {
   if (isIP(name) === 0) return { servername: name };
   return { checkServerIdentity: (_host, certificate) => checkServerIdentity(name, certificate) };
+}
+
+/** SNI must not be an IP address (RFC 6066). Without SNI, Node.js verifies the certificate against the address. */
+function sniName(address: Address): string | undefined {
+  return address.kind === "tcp" && isIP(address.host) === 0 ? publicHost(address.host) : undefined;
 }

@@ -110,6 +110,16 @@ test("a receiver's certificate is verified against the configured CA", async (t)
   );
 });
 
+test("a receiver at an IP address is verified against the name in the Host header", async (t) => {
+  const authority = createAuthority();
+  t.after(() => authority.remove());
+  const { url } = await startReceiver(t, [respondWith(200)], authority.issue(["DNS:hooks.test"]));
+  const tls = { ca_file: authority.caFile };
+
+  assert.equal((await post(url, { tls, headers: { host: "hooks.test" } })).error, "");
+  assert.match((await post(url, { tls, headers: { host: "other.test" } })).error, /^Cannot reach https:/);
+});
+
 test("the HTTP proxy in the environment is used", async (t) => {
   const { url, received } = await startReceiver(t, [respondWith(200)]);
   const before = process.env["http_proxy"];
