@@ -153,7 +153,9 @@ class GrpcCheck implements HealthCheck {
         metadata,
         (error, response) => {
           signal.removeEventListener("abort", onAbort);
-          error?.metadata.merge(headers);
+          // A status that follows the headers is the server's, unless the connection is gone.
+          if (client.getChannel().getConnectivityState(false) === connectivityState.READY)
+            error?.metadata.merge(headers);
           if (error !== null) return reject(error);
           if (response === undefined) return reject(new Error("the health service sent no response"));
           const certificateEndMs = certificateExpiryMs(call.getAuthContext()?.sslPeerCertificate);

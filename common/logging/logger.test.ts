@@ -182,7 +182,7 @@ test("a JSON line has no character that a reader could take for a line break", (
   assert.equal(parsed()[0]?.["name"], name);
 });
 
-test("a text line has no such character either, nor one that controls a terminal", () => {
+test("a text line has no raw line separator or control character", () => {
   const lines = [];
   const logger = createLogger({ program: "test", isTextFormat: true, write: (line) => lines.push(line) });
   const name = "a\u2028b\u0085c\u009b2Jd\u202ee\u001b[31m";

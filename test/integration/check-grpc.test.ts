@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { createServer } from "node:http";
+import { createServer as createHttp2Server } from "node:http2";
 import { test, type TestContext } from "node:test";
 import {
   Metadata,
@@ -237,6 +239,22 @@ test("a server's own UNAVAILABLE means that it is not serving, whatever error it
     ])
       assert.equal(summary(await run(checker)), "failed/notServing", details);
 });
+
+for (const ending of ["destroy", "resetAndDestroy"])
+  test(`a connection that is lost after the headers is no response (${ending})`, async (t) => {
+    let socket;
+    const server = createHttp2Server().on("connection", (accepted) => (socket = accepted));
+    server.on("stream", (stream) => {
+      stream.on("error", () => undefined).resume();
+      stream.respond({ ":status": 200, "content-type": "application/grpc" });
+      // The reply to a ping proves that the client has the headers.
+      setImmediate(() => stream.session.ping(() => socket[ending]()));
+    });
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    atEnd(t, () => void server.close());
+
+    assert.match(summary(await run(check(t, server.address().port))), /^failed\/(closed|reset)$/);
+  });
 
 test("the observer's lack of file descriptors is no evidence against the server", () => {
   const details = "No connection established. Last error: Error: connect EMFILE 127.0.0.1:1";

@@ -17,7 +17,11 @@ const PARTIAL_HELLO = Buffer.from("1603010006010000c80303", "hex");
 describe("stalled clients", { concurrency: true }, () => {
   longTest("a coordinator exits although clients have stopped reading", async (t) => {
     const { program, ports } = await start(t, false);
-    for (const port of Object.values(ports)) await open(t, port);
+    for (const port of Object.values(ports)) {
+      await open(t, port);
+      // Connections are accepted in order, so a response proves that the first one has been accepted.
+      await once((await open(t, port)).resume().end("PING\r\n\r\n"), "data");
+    }
 
     program.signal("SIGTERM");
 
