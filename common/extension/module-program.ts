@@ -2,6 +2,7 @@
  * The process that runs one extension module; see run-module.ts. It loads the file given as its argument and handles
  * calls until the parent disconnects.
  */
+import { setImmediate } from "node:timers/promises";
 import { messageOf } from "../errors.js";
 import type { JsonObject, JsonValue } from "../config/json.js";
 import { loadModule } from "./load-module.js";
@@ -46,6 +47,7 @@ process.on("SIGTERM", () => {
 process.on("exit", reportExit);
 process.on("uncaughtException", (error) => {
   console.error(error);
+  inFlight.clear();
   sendToParent({ kind: "broken", error: describeError(error), stack: stackOf(error) }, () => process.exit(1));
 });
 
@@ -89,8 +91,9 @@ async function handleCall(call: ModuleCall): Promise<void> {
       ? { kind: "failed", error, code: codedCauseOf(thrown)?.code }
       : { kind: "failed", error: withLocation(error, stackOf(thrown), modulePath), isBug: true };
   });
-  inFlight.delete(call.id);
-  sendToParent({ kind: "answer", id: call.id, answer: result });
+  // An action gets no second call that could report a promise that it left rejected. Let Node.js raise that first.
+  if (call.part === "action") await setImmediate();
+  if (inFlight.delete(call.id)) sendToParent({ kind: "answer", id: call.id, answer: result });
 }
 
 async function execute(

@@ -71,6 +71,15 @@ longTest("any fault in a module fails only its own run, with a readable error", 
       action('void Promise.reject(new Error("unseen")); await new Promise(() => 0)'),
       /failed: tell\.mjs:2: unseen$/,
     ],
+    [action('void Promise.reject(new Error("not awaited"))'), /failed: tell\.mjs:2: not awaited$/],
+    [
+      action(
+        "[1, 2].forEach(async (n) => { await null; await null; await null; throw new Error(`no room ${n}`) })",
+      ),
+      /failed: tell\.mjs:2: no room 1$/,
+    ],
+    [action('void Promise.reject(new Error("long".repeat(1e6)))'), /failed: tell\.mjs:2: long/],
+    [action('process.nextTick(() => { throw new Error("next") })'), /failed: tell\.mjs:2: next$/],
     [action("process.exit(0)"), /failed: tell\.mjs:2: it exited with code 0 before it finished$/],
     [action("process.kill(process.pid, 'SIGSEGV'); await new Promise(() => 0)"), /was killed by SIGSEGV$/],
     [
