@@ -154,8 +154,7 @@ class GrpcCheck implements HealthCheck {
         (error, response) => {
           signal.removeEventListener("abort", onAbort);
           // A status that follows the headers is the server's, unless the connection is gone.
-          if (client.getChannel().getConnectivityState(false) === connectivityState.READY)
-            error?.metadata.merge(headers);
+          if (error !== null && !isConnectionLost(client, error.details)) error.metadata.merge(headers);
           if (error !== null) return reject(error);
           if (response === undefined) return reject(new Error("the health service sent no response"));
           const certificateEndMs = certificateExpiryMs(call.getAuthContext()?.sslPeerCertificate);
@@ -199,6 +198,12 @@ class GrpcCheck implements HealthCheck {
 
 function encodeRequest(service: string): Buffer {
   return Buffer.from(toBinary(HealthCheckRequestSchema, create(HealthCheckRequestSchema, { service })));
+}
+
+/** A draining channel is not ready either, so the status must also be one that grpc-js gives a lost connection. */
+function isConnectionLost(client: Client, details: string): boolean {
+  const isReady = client.getChannel().getConnectivityState(false) === connectivityState.READY;
+  return !isReady && /^(Connection dropped|\w+ (ECONNRESET|ETIMEDOUT))$/.test(details);
 }
 
 function targetOf(address: Address): string {

@@ -240,6 +240,23 @@ test("a server's own UNAVAILABLE means that it is not serving, whatever error it
       assert.equal(summary(await run(checker)), "failed/notServing", details);
 });
 
+test("a draining server's own UNAVAILABLE means that it is not serving", async (t) => {
+  let details = "";
+  const server = createHttp2Server().on("stream", (stream) => {
+    stream.on("error", () => undefined).resume();
+    stream.respond({ ":status": 200, "content-type": "application/grpc" }, { waitForTrailers: true });
+    stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "14", "grpc-message": details }));
+    stream.session.goaway(0, stream.id);
+    setTimeout(() => stream.end(), 50);
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  atEnd(t, () => void server.close());
+  const checker = check(t, server.address().port);
+
+  for (details of ["write failed: ENOSPC", "db: connect ECONNREFUSED 192.0.2.5:5432", "db: read ECONNRESET"])
+    assert.equal(summary(await run(checker)), "failed/notServing", details);
+});
+
 for (const ending of ["destroy", "resetAndDestroy"])
   test(`a connection that is lost after the headers is no response (${ending})`, async (t) => {
     let socket;
