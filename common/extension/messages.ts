@@ -21,7 +21,9 @@ export type ToModule =
   | ({ readonly kind: "call" } & ModuleCall)
   /** The call has timed out. */
   | { readonly kind: "abort"; readonly id: number }
-  | { readonly kind: "ping"; readonly id: number };
+  | { readonly kind: "ping"; readonly id: number }
+  /** Unlike a disconnect, this leaves the channel open for a last `broken` message. */
+  | { readonly kind: "exit" };
 
 export type FromModule =
   /** The module is loaded and accepts calls. */

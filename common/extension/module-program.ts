@@ -1,8 +1,7 @@
 /**
  * The process that runs one extension module; see run-module.ts. It loads the file given as its argument and handles
- * calls until the parent disconnects.
+ * calls until the parent ends it or disconnects.
  */
-import { setImmediate } from "node:timers/promises";
 import { messageOf } from "../errors.js";
 import type { JsonObject, JsonValue } from "../config/json.js";
 import { loadModule } from "./load-module.js";
@@ -47,7 +46,8 @@ process.on("SIGTERM", () => {
 process.on("exit", reportExit);
 process.on("uncaughtException", (error) => {
   console.error(error);
-  inFlight.clear();
+  // An `exit` message must not cut off the report.
+  process.removeAllListeners("message");
   sendToParent({ kind: "broken", error: describeError(error), stack: stackOf(error) }, () => process.exit(1));
 });
 
@@ -60,6 +60,7 @@ const exported = await loadModule(modulePath).catch((thrown: unknown) => {
   throw thrown;
 });
 process.on("message", (message: ToModule) => {
+  if (message.kind === "exit") return process.off("exit", reportExit).exit();
   const { id } = message;
   if (message.kind === "abort") inFlight.get(id)?.abort.abort();
   else if (message.kind === "ping") answerPing(id);
@@ -91,9 +92,8 @@ async function handleCall(call: ModuleCall): Promise<void> {
       ? { kind: "failed", error, code: codedCauseOf(thrown)?.code }
       : { kind: "failed", error: withLocation(error, stackOf(thrown), modulePath), isBug: true };
   });
-  // An action gets no second call that could report a promise that it left rejected. Let Node.js raise that first.
-  if (call.part === "action") await setImmediate();
-  if (inFlight.delete(call.id)) sendToParent({ kind: "answer", id: call.id, answer: result });
+  inFlight.delete(call.id);
+  sendToParent({ kind: "answer", id: call.id, answer: result });
 }
 
 async function execute(

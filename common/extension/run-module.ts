@@ -20,8 +20,6 @@ const MEMORY_MIB = 512;
 /** The IPC channel to a module's process. */
 export type ModuleChannel = {
   readonly send: (message: ToModule) => void;
-  /** Makes the process exit. */
-  readonly disconnect: () => void;
 };
 
 export type ModuleRequest = Omit<CommandRequest, "file" | "args" | "onMessage" | "onOutput" | "input"> & {
@@ -36,6 +34,8 @@ export type ModuleExit = {
   readonly command: CommandOutcome;
   /** The error for calls that have no result. */
   readonly error: string;
+  /** Whether `error` is an uncaught exception, an unhandled rejection, or a `process.exit` with an error code. */
+  readonly hasCrashed: boolean;
 };
 
 /**
@@ -66,13 +66,14 @@ export async function runModule({ path, logger, onMessage, ...request }: ModuleR
       onMessage(message, {
         // A send fails only if the process is about to exit.
         send: (request) => void (child.connected && child.send(request, () => undefined)),
-        disconnect: () => void (child.connected && child.disconnect()),
       });
     },
   });
   const [crash] = crashes;
-  if (crash === undefined || isInterrupted(command)) return { command, error: describeModuleExit(command) };
-  return { command, error: withLocation(crash.error, crash.stack ?? command.output, path) };
+  if (crash === undefined || isInterrupted(command))
+    return { command, error: describeModuleExit(command), hasCrashed: false };
+  const error = withLocation(crash.error, crash.stack ?? command.output, path);
+  return { command, error, hasCrashed: command.kind === "exited" && command.code !== 0 };
 }
 
 /** After a timeout or abort, the module's own error would only describe the interruption. */
@@ -113,17 +114,20 @@ export async function callModule(
   call: Omit<ModuleCall, "id">,
 ): Promise<ModuleCallOutcome> {
   const results: ModuleResult[] = [];
-  const { command, error } = await runModule({
+  const { command, error, hasCrashed } = await runModule({
     ...request,
     onMessage: (message, channel) => {
       if (message.kind === "ready") return channel.send({ kind: "call", id: 1, ...call });
       if (message.kind !== "answer") return;
       results.push(message.answer);
-      channel.disconnect();
+      channel.send({ kind: "exit" });
     },
   });
   const [answer] = results;
-  const isUsable = answer !== undefined && (answer.kind === "done" || !isInterrupted(command));
+  // An action's result is its work, so an error in a promise that it did not await counts too.
+  const hasFailedLate = hasCrashed && call.part === "action" && call.wish === "run";
+  const isUsable =
+    answer !== undefined && (answer.kind === "done" ? !hasFailedLate : !isInterrupted(command));
   return { answer: isUsable ? answer : { kind: "failed", error }, command };
 }
 

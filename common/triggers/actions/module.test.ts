@@ -80,6 +80,7 @@ longTest("any fault in a module fails only its own run, with a readable error", 
     ],
     [action('void Promise.reject(new Error("long".repeat(1e6)))'), /failed: tell\.mjs:2: long/],
     [action('process.nextTick(() => { throw new Error("next") })'), /failed: tell\.mjs:2: next$/],
+    [action('void Promise.reject(new Error("stray")); throw new Error("main")'), /failed: main$/],
     [action("process.exit(0)"), /failed: tell\.mjs:2: it exited with code 0 before it finished$/],
     [action("process.kill(process.pid, 'SIGSEGV'); await new Promise(() => 0)"), /was killed by SIGSEGV$/],
     [
@@ -105,6 +106,16 @@ longTest("any fault in a module fails only its own run, with a readable error", 
     assert.equal(outcomes[index]?.isSuccess, false, text);
     assert.match(outcomes[index]?.error ?? "", error, text);
   }
+});
+
+longTest("an action that has returned without an error succeeds, however its process exits", async (t) => {
+  const bodies = [
+    "setImmediate(() => process.exit(0))",
+    "process.exitCode = 1",
+    "Promise.reject(new Error()).catch(() => 0)",
+  ];
+
+  for (const body of bodies) assert.equal((await run(t, action(body))).error, "", body);
 });
 
 longTest("a module that hangs or floods its output is stopped", async (t) => {
