@@ -89,13 +89,18 @@ export async function startSites(t: TestContext) {
       socket.on("error", () => {}).end(`SNI ${sniOf(socket)}`),
     ),
   );
+  // With an SNICallback, Node.js loses ALPN whenever TLS 1.3 asks for a second ClientHello.
+  const ALPNCallback = ({ servername }) => (servername === "a.test" ? "h2" : undefined);
   const grpcPort = await portOf(
-    createSecureServer(requiring("a.test"), (request, response) => {
-      response.writeHead(200, { "content-type": "application/grpc", "x-large": "x".repeat(12_000) });
-      response.end(
-        `SNI ${sniOf(request.socket as TLSSocket)}, ${String(request.headers["x-forwarded-proto"])}`,
-      );
-    }),
+    createSecureServer(
+      { cert: a.cert, key: a.key, minVersion: "TLSv1.3", ALPNCallback },
+      (request, response) => {
+        response.writeHead(200, { "content-type": "application/grpc", "x-large": "x".repeat(12_000) });
+        response.end(
+          `SNI ${sniOf(request.socket as TLSSocket)}, ${String(request.headers["x-forwarded-proto"])}`,
+        );
+      },
+    ),
   );
   const secure = (host: string, port: number, attributes: NodeAttributes = {}): NodeSlice =>
     nodeSlice(`${host}:${port}`, {
