@@ -4,6 +4,7 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { Client, connectivityState, credentials, Metadata, type ChannelOptions } from "@grpc/grpc-js";
 import { systemClock, type Clock } from "../../common/async/clock.js";
 import { grpcOptions, type GrpcOptions } from "../../common/config/checks/grpc.js";
+import { silenceGrpcLogs } from "../../common/grpc/silence-logs.js";
 import { formatAddress, publicHost, type Address } from "../../common/model/address.js";
 import type { Observation } from "../../common/model/observation.js";
 import {
@@ -37,6 +38,7 @@ type CallResult = {
  * @throws ClusterduckError CONFIG_INVALID for invalid options.
  */
 export function createGrpcCheck(context: CheckContext, clock: Clock = systemClock): HealthCheck {
+  silenceGrpcLogs();
   return new GrpcCheck(context, clock);
 }
 

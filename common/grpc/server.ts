@@ -1,6 +1,6 @@
 import { setMaxListeners } from "node:events";
 import type { Server as NetServer, Socket } from "node:net";
-import { Server, ServerCredentials, logVerbosity, setLogVerbosity } from "@grpc/grpc-js";
+import { Server, ServerCredentials } from "@grpc/grpc-js";
 import type { UntypedHandleCall } from "@grpc/grpc-js";
 import { formatAddress } from "../model/address.js";
 import type { ListenConfig } from "../config/schema/values.js";
@@ -12,6 +12,7 @@ import { assertMayListen } from "../tls/require-tls.js";
 import type { TlsSource } from "../tls/source.js";
 import type { Caller } from "../auth/roles.js";
 import { socketPathsFor } from "../net/local-socket.js";
+import { silenceGrpcLogs } from "./silence-logs.js";
 import type { TokenAuthenticator, CallTransport } from "./caller.js";
 import { authInterceptor } from "./auth-interceptor.js";
 import type { AuthInterceptorOptions } from "./auth-interceptor.js";
@@ -258,9 +259,4 @@ function listenError(listen: ListenConfig, cause: Error): ClusterduckError {
         ? ["this host does not have that address", "Configure an address of this host"]
         : [messageOf(cause), "Configure another address"];
   return new ClusterduckError("LISTEN_FAILED", `Cannot listen on ${address}: ${reason}`, { cause, hint });
-}
-
-/** grpc-js prints errors that are also logged as events. Silence it unless GRPC_VERBOSITY is set. */
-function silenceGrpcLogs(): void {
-  if (process.env["GRPC_VERBOSITY"] === undefined) setLogVerbosity(logVerbosity.NONE);
 }

@@ -7,6 +7,8 @@ import {
   Metadata,
   Server,
   ServerCredentials,
+  logVerbosity,
+  setLogVerbosity,
   status,
   type ServerUnaryCall,
   type sendUnaryData,
@@ -255,6 +257,21 @@ test("a draining server's own UNAVAILABLE means that it is not serving", async (
 
   for (details of ["write failed: ENOSPC", "db: connect ECONNREFUSED 192.0.2.5:5432", "db: read ECONNRESET"])
     assert.equal(summary(await run(checker)), "failed/notServing", details);
+});
+
+test("a server's malformed headers put no raw line into the log", async (t) => {
+  const server = createHttp2Server().on("stream", (stream) => {
+    stream.on("error", () => undefined).resume();
+    stream.respond({ ":status": 200, "grpc-status": "14", "x-region": "Malmö" }, { endStream: true });
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  atEnd(t, () => void server.close());
+  // The default of grpc-js, which a coordinator in this process may have changed.
+  setLogVerbosity(logVerbosity.ERROR);
+  const print = t.mock.method(console, "error", () => undefined);
+
+  assert.equal((await run(check(t, server.address().port))).outcome, "failed");
+  assert.equal(print.mock.callCount(), 0);
 });
 
 for (const ending of ["destroy", "resetAndDestroy"])
