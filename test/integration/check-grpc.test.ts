@@ -242,17 +242,25 @@ test("a server's own UNAVAILABLE means that it is not serving, whatever error it
       assert.equal(summary(await run(checker)), "failed/notServing", details);
 });
 
-test("a draining server's own UNAVAILABLE means that it is not serving", async (t) => {
-  let details = "";
+/** For responses that a grpc-js server cannot send. */
+async function startHttp2Server(t, respond) {
   const server = createHttp2Server().on("stream", (stream) => {
     stream.on("error", () => undefined).resume();
+    respond(stream);
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  atEnd(t, () => void server.close());
+  return server;
+}
+
+test("a draining server's own UNAVAILABLE means that it is not serving", async (t) => {
+  let details = "";
+  const server = await startHttp2Server(t, (stream) => {
     stream.respond({ ":status": 200, "content-type": "application/grpc" }, { waitForTrailers: true });
     stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "14", "grpc-message": details }));
     stream.session.goaway(0, stream.id);
     setTimeout(() => stream.end(), 50);
   });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  atEnd(t, () => void server.close());
   const checker = check(t, server.address().port);
 
   for (details of ["write failed: ENOSPC", "db: connect ECONNREFUSED 192.0.2.5:5432", "db: read ECONNRESET"])
@@ -260,12 +268,9 @@ test("a draining server's own UNAVAILABLE means that it is not serving", async (
 });
 
 test("a server's malformed headers put no raw line into the log", async (t) => {
-  const server = createHttp2Server().on("stream", (stream) => {
-    stream.on("error", () => undefined).resume();
+  const server = await startHttp2Server(t, (stream) => {
     stream.respond({ ":status": 200, "grpc-status": "14", "x-region": "Malmö" }, { endStream: true });
   });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  atEnd(t, () => void server.close());
   // The default of grpc-js, which a coordinator in this process may have changed.
   setLogVerbosity(logVerbosity.ERROR);
   const print = t.mock.method(console, "error", () => undefined);
@@ -277,15 +282,12 @@ test("a server's malformed headers put no raw line into the log", async (t) => {
 for (const ending of ["destroy", "resetAndDestroy"])
   test(`a connection that is lost after the headers is no response (${ending})`, async (t) => {
     let socket;
-    const server = createHttp2Server().on("connection", (accepted) => (socket = accepted));
-    server.on("stream", (stream) => {
-      stream.on("error", () => undefined).resume();
+    const server = await startHttp2Server(t, (stream) => {
       stream.respond({ ":status": 200, "content-type": "application/grpc" });
       // The reply to a ping proves that the client has the headers.
       setImmediate(() => stream.session.ping(() => socket[ending]()));
     });
-    await once(server.listen(0, "127.0.0.1"), "listening");
-    atEnd(t, () => void server.close());
+    server.on("connection", (accepted) => (socket = accepted));
 
     assert.match(summary(await run(check(t, server.address().port))), /^failed\/(closed|reset)$/);
   });
