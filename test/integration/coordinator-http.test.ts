@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { METHODS } from "node:http";
 import { connect, createServer } from "node:net";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
@@ -114,7 +115,8 @@ test("every invalid request gets a problem+json error with the right status code
     ["GET /api/v1/nodes/web/%zz", 400],
     [`GET /api/v1/clusters/${long}`, 404],
     [`GET /${long.repeat(40)}`, 431],
-    ["QUERY /api/v1/nodes", 405],
+    // The HTTP parser of Node.js 20.19.0 does not know this method.
+    ["QUERY /api/v1/nodes", METHODS.includes("QUERY") ? 405 : 400],
     ["POST /api/v1/nothing", 404],
     ["DELETE /api/v1/nodes/web/a:1?x=y", 405],
     ["GET /api/v1/nodes/web/a:1/drain", 405],
