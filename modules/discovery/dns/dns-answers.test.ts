@@ -93,6 +93,15 @@ test("an unknown name is NXDOMAIN, a name without such a record is NODATA, and n
   assert.ok(authority?.type === "SOA" && authority.data.minimum === 0 && authority.ttl === 0);
 });
 
+test("an empty answer forbids caching also for clients that ignore the SOA record's TTL", async () => {
+  for (const type of ["A", "AAAA", "SRV"]) {
+    const { answers, authorities, additionals } = await responseTo(servicesOfCluster("web", []), WEB, type);
+    const others = [...authorities, ...additionals].filter((each) => !["SOA", "OPT"].includes(each.type));
+
+    assert.deepEqual([answers, Math.min(...others.map(({ ttl }) => ttl))], [[], 0], type);
+  }
+});
+
 test("another host's loopback address is omitted, and a host name without a known IP address is resolved", async () => {
   const services = servicesOfCluster("web", [
     { addr: "127.0.0.1:80", networkIdentity: "another host" },

@@ -54,7 +54,9 @@ export async function replyTo(
   if (question.type === "SOA" && target.kind !== "nothing") return { rcode: "NOERROR", answers: [soa] };
   const records = await buildRecords(target, question, domain, zone, Math.ceil(bytesMax / RECORD_BYTES_MIN));
   if (records.answers.length > 0) return { rcode: "NOERROR", ...records };
-  return { rcode: target.kind === "nothing" ? "NXDOMAIN" : "NOERROR", authorities: [soa] };
+  if (target.kind === "nothing") return { rcode: "NXDOMAIN", authorities: [soa] };
+  // c-ares caches an empty answer for an hour, unless a record other than the SOA has a shorter TTL.
+  return { rcode: "NOERROR", authorities: [soa], additionals: [nameServerRecord(domain, domain)] };
 }
 
 async function buildRecords(
@@ -70,10 +72,10 @@ async function buildRecords(
     return { answers: [...new Set(matching)].slice(0, recordsMax).map((ip) => addressRecord(name, ip)) };
   };
   switch (target.kind) {
-    case "apex": {
-      const nameServer: Answer = { name, type: "NS", ttl: TTL_S, data: `ns.${domain}` };
-      return { answers: [soaRecord(name, domain, zone.services), nameServer].filter(matchesType) };
-    }
+    case "apex":
+      return {
+        answers: [soaRecord(name, domain, zone.services), nameServerRecord(name, domain)].filter(matchesType),
+      };
     case "nameServer":
       return addresses(zone.ownIps);
     case "address":
@@ -146,6 +148,10 @@ const ipsOrHostNameOf = memoizeByObject((node: ServiceNode): readonly string[] |
 
 function addressRecord(name: string, ip: string): Answer {
   return { name, type: addressTypeOf(ip), ttl: TTL_S, data: ip };
+}
+
+function nameServerRecord(name: string, domain: Domain): Answer {
+  return { name, type: "NS", ttl: TTL_S, data: `ns.${domain}` };
 }
 
 function addressTypeOf(ip: string): "A" | "AAAA" {
