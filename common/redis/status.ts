@@ -53,6 +53,8 @@ export type ServerStatus = {
   readonly isAofPending: boolean;
   /** The last RDB save or AOF write failed. Depending on its configuration, the server then rejects writes. */
   readonly hasFailedToPersist: boolean;
+  /** Commands that this process has replicated or loaded have failed, for example in a database that it lacks. */
+  readonly hasFailedWrites: boolean;
   /** `replica-priority`: the lowest number is promoted first, and 0 is never promoted automatically. */
   readonly priority: number;
   /** True for a replica with `replica-read-only no`. */
@@ -60,6 +62,8 @@ export type ServerStatus = {
 };
 
 const PRIORITY_DEFAULT = 100;
+/** A server that starts without files writes an AOF that holds only a header. */
+const NEW_AOF_BYTES_MAX = 256;
 const NO_REPLICATION_ID = "0".repeat(40);
 /** Redis before 6.2.2 reports a link that was never up as down since 1970. */
 const NEVER_UP_SECONDS = 1_000_000_000;
@@ -124,6 +128,7 @@ export function statusFrom(fields: InfoLookup, keys: number): ServerStatus {
     hasFailedToPersist: [fields.get("rdb_last_bgsave_status"), fields.get("aof_last_write_status")].includes(
       "err",
     ),
+    hasFailedWrites: (numberOf(fields, "unexpected_error_replies") ?? 0) > 0,
     priority: numberOf(fields, "slave_priority") ?? PRIORITY_DEFAULT,
     isWritableReplica: fields.get("slave_read_only") === "0",
   };
@@ -139,4 +144,9 @@ function roleOf(fields: InfoLookup, source: string): ServerStatus["role"] {
 /** Identifies the dataset of a fenced server: it changes with a restart, a promotion or a sync. */
 export function datasetId({ runId, replicationId, offset }: ServerStatus): string {
   return `${runId}/${replicationId}/${offset}`;
+}
+
+/** Whether the server has an AOF with writes, even if they have left no key. */
+export function hasLoadedAof({ hasAof, keys, aofBytes }: ServerStatus): boolean {
+  return hasAof && (keys > 0 || aofBytes > NEW_AOF_BYTES_MAX);
 }

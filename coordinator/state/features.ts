@@ -192,6 +192,8 @@ export const SINCE = {
   requestEvidence: 23,
   /** A trigger run with an unknown outcome is followed by one for the present state, and every sent alert is resolved. */
   convergentTriggers: 23,
+  /** A failover policy has `accept_data_loss`. */
+  unattendedFailover: 23,
 } as const;
 
 export type Feature = keyof typeof SINCE;

@@ -36,6 +36,7 @@ export function aStatus(changes: Partial<ServerStatus> = {}): ServerStatus {
     aofBytes: 0,
     isAofPending: false,
     hasFailedToPersist: false,
+    hasFailedWrites: false,
     priority: 100,
     isWritableReplica: false,
     ...changes,
@@ -79,7 +80,7 @@ export function aServer(
     agent: null,
     advancedMs: -Infinity,
     isForeign: false,
-    wasFoundWritable: false,
+    watchedMs: NOW_MS,
     isOutOfService: false,
     attempts: {
       failures: 0,

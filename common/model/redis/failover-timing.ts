@@ -37,6 +37,8 @@ export const TIMING = {
   settingsMs: 9_000,
   /** The time that a program needs to restart, or to reconnect to one that has. */
   restartMs: 10_000,
+  /** The longest wait for a missing server that may hold newer data. */
+  dataWaitMs: 30_000,
   /** How long a fact that rarely changes is relied on. */
   refreshMs: 30_000,
   /** A disturbance is over after this long, so a disruptive remedy may be used again. */

@@ -81,6 +81,11 @@ function gatedSettings(config: ReplicatedConfig): readonly GatedSetting[] {
       "failover_policy.wait_replicas",
     ],
     [
+      "unattendedFailover",
+      clusters.some(({ failoverPolicy }) => failoverPolicy?.acceptDataLoss !== undefined),
+      "failover_policy.accept_data_loss",
+    ],
+    [
       "externalPrimary",
       clusters.some(({ failoverPolicy }) => failoverPolicy?.externalPrimary !== undefined),
       "failover_policy.external_primary",

@@ -125,6 +125,8 @@ export type ReplicationEvidence = {
   readonly keys: number;
   /** Replicas of this primary process, by address. They hold no writes of their own. */
   readonly replicas: Readonly<Record<string, ReplicaEvidence>>;
+  /** The servers that have been out of sync for longer than `max_disconnect`. Absent if there are none. */
+  readonly outdated?: readonly string[];
   /** Present with `wait_replicas`. */
   readonly roster?: Roster;
   /** The last observation of a primary that does not respond. Absent while it responds, or if no leader saw it fail. */

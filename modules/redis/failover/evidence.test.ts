@@ -128,3 +128,33 @@ test("a replica that has copied another dataset since the primary's loss no long
   assert.ok(isInSyncAfter({ isLinkUp: true }));
   assert.ok(!isInSyncAfter({ isLinkUp: true, replicationId: "of another application" }));
 });
+
+test("a server that stays out of sync for longer than max_disconnect is outdated, also during a sync", () => {
+  const { tracker, state, watch } = leader();
+  const restarted = { runId: "new", replicationId: "own", offset: 0, linkDownMs: null };
+  watch(10, IN_SYNC);
+
+  watch(1, () => restarted);
+  tracker.recordAttach("b:1", aStatus(restarted));
+  watch(8, () => restarted);
+  assert.equal(state.committed.outdated, undefined);
+  watch(2, () => restarted);
+  assert.deepEqual(state.committed.outdated, ["b:1"]);
+  const next = leader(state.committed, state.nowMs);
+  next.watch(1, () => restarted);
+  assert.deepEqual(next.state.committed.outdated, ["b:1"]);
+
+  watch(2, IN_SYNC);
+  assert.equal(state.committed.outdated, undefined);
+});
+
+test("the pings of an idle primary do not make a snapshot with its last write too old", () => {
+  const { tracker, state, watch } = leader();
+  watch(10, IN_SYNC);
+  const lastWrite = state.offset;
+  watch(600, IN_SYNC, { bytesPerSecond: 28 });
+
+  tracker.recordPrimaryLoss(CONFIG_DEFAULTS.failover);
+
+  assert.equal(tracker.evidence.lastSeen.requiredOffset, lastWrite);
+});

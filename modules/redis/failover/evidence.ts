@@ -5,11 +5,24 @@ import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import type { Roster } from "../../../common/model/redis/roster.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
 import type { ReplicaEvidence, ReplicationEvidence } from "../../../coordinator/state/failover/model.js";
-import { divergedBytes, epochsOf, hasEpoch, hasUnrecordedPromotion, reachedIn } from "../safety/history.js";
+import {
+  PING_BYTES,
+  divergedBytes,
+  epochsOf,
+  hasEpoch,
+  hasUnrecordedPromotion,
+  reachedIn,
+} from "../safety/history.js";
 import type { Lineage } from "../safety/history.js";
 import type { LiveServer, ServerView } from "./view.js";
 
-type Sample = { readonly atMs: number; readonly offset: number; readonly aofBytes: number };
+type Sample = {
+  readonly atMs: number;
+  readonly offset: number;
+  /** The offset without the pings that have followed the last write. */
+  readonly writtenOffset: number;
+  readonly aofBytes: number;
+};
 
 export type ReplicationObservation = {
   readonly primary: ServerStatus;
@@ -36,6 +49,8 @@ export class EvidenceTracker {
   /** Offsets of the primary, oldest first. At most one sample is older than `max_lag`. */
   #samples: Sample[] = [];
   readonly #replicaOffsets = new Map<string, number>();
+  /** Since when each server has been out of sync, Unix milliseconds. Its entry forgets that when a sync starts. */
+  readonly #unsyncedSinceMs = new Map<string, number>();
   #seenWallMs = 0;
   #syncsEveryWrite = false;
   #keysNotHalvedAtMs = 0;
@@ -56,16 +71,21 @@ export class EvidenceTracker {
     if (!isSameProcess) this.#samples = [];
     const lineage = { history: epochsOf(primary, before?.history ?? [], isSameProcess), keys: primary.keys };
     const entries = replicas.flatMap(({ addr, status }) => {
-      const known = isSameProcess ? before.replicas[addr] : undefined;
-      const mayHaveDiverged = status !== null && mayHoldOwnWrites(status, known, lineage);
-      const entry = mayHaveDiverged ? undefined : this.#evaluateReplica(addr, status, known, observation);
+      const earlier = isSameProcess ? before.replicas[addr] : undefined;
+      const mayHaveDiverged = status !== null && mayHoldOwnWrites(status, earlier, lineage);
+      const entry = mayHaveDiverged ? undefined : this.#evaluateReplica(addr, status, earlier, observation);
       return entry === undefined ? [] : [[addr, entry] as const];
     });
+    const known = Object.fromEntries(entries);
+    const outdated = replicas
+      .map(({ addr }) => addr)
+      .filter((addr) => this.#isOutdated(addr, known[addr], observation));
     this.#evidence = {
       runId: primary.runId,
       term,
       ...lineage,
-      replicas: Object.fromEntries(entries),
+      replicas: known,
+      ...(outdated.length > 0 && { outdated }),
       ...(observation.isAgentAbsent === true && {
         agentAbsentAtMs: before?.agentAbsentAtMs ?? Math.round(wallMs),
       }),
@@ -100,7 +120,7 @@ export class EvidenceTracker {
     const last = this.#samples.at(-1);
     if (this.#evidence === undefined || last === undefined || this.#evidence.lastSeen !== undefined) return;
     const settledOffset = this.#offsetAt(last.atMs - SETTLE_MS) ?? 0;
-    const requiredOffset = this.#offsetAt(last.atMs - maxLagMs);
+    const requiredOffset = this.#sampleAt(last.atMs - maxLagMs)?.writtenOffset;
     const required = requiredOffset === undefined ? {} : { requiredOffset };
     // A rewrite may shrink the AOF at any moment, and a power loss may take what the last seconds have added.
     const aofBytes = Math.min(...this.#samples.map((sample) => sample.aofBytes));
@@ -166,9 +186,12 @@ export class EvidenceTracker {
   }
 
   #addSample(primary: ServerStatus, { maxLagMs }: FailoverPolicy, atMs: number, wallMs: number): void {
+    const last = this.#samples.at(-1);
+    const isIdle = last !== undefined && [0, PING_BYTES].includes(primary.offset - last.offset);
     this.#samples.push({
       atMs,
       offset: primary.offset,
+      writtenOffset: isIdle && primary.hasBacklog ? last.writtenOffset : primary.offset,
       aofBytes: primary.isAofPending ? 0 : primary.aofBytes,
     });
     while ((this.#samples[1]?.atMs ?? atMs) <= atMs - maxLagMs) this.#samples.shift();
@@ -209,8 +232,26 @@ export class EvidenceTracker {
     };
   }
 
+  #isOutdated(
+    addr: string,
+    entry: ReplicaEvidence | undefined,
+    { policy, wallMs }: ReplicationObservation,
+  ): boolean {
+    if (entry?.exclusion === null) {
+      this.#unsyncedSinceMs.delete(addr);
+      return false;
+    }
+    const sinceMs = this.#unsyncedSinceMs.get(addr) ?? entry?.behindSinceMs ?? wallMs;
+    this.#unsyncedSinceMs.set(addr, sinceMs);
+    return this.#evidence?.outdated?.includes(addr) === true || wallMs - sinceMs > policy.maxDisconnectMs;
+  }
+
   #offsetAt(atMs: number): number | undefined {
-    return this.#samples.findLast((sample) => sample.atMs <= atMs)?.offset;
+    return this.#sampleAt(atMs)?.offset;
+  }
+
+  #sampleAt(atMs: number): Sample | undefined {
+    return this.#samples.findLast((sample) => sample.atMs <= atMs);
   }
 }
 
@@ -259,7 +300,14 @@ export function evidenceAfterPromotion(
   const replicas = Object.fromEntries<ReplicaEvidence>(
     candidate.role === "primary" ? [] : [...syncing, ...inherited],
   );
-  return { runId: primary.runId, term, ...lineage, replicas: isSameProcess ? before.replicas : replicas };
+  const outdated = (before?.outdated ?? []).filter((addr) => !recent.some((each) => each.addr === addr));
+  return {
+    runId: primary.runId,
+    term,
+    ...lineage,
+    replicas: isSameProcess ? before.replicas : replicas,
+    ...(outdated.length > 0 && { outdated }),
+  };
 }
 
 function syncingEntry({ runId, replicationId }: ServerStatus): ReplicaEvidence {

@@ -16,7 +16,7 @@ import type {
   ReplicationEvidence,
 } from "../../../coordinator/state/failover/model.js";
 import type { Requester } from "../../../coordinator/state/requests.js";
-import { staleness } from "./plan/candidates.js";
+import { replicaShortfall } from "./plan/candidates.js";
 import type { ClusterBackups } from "./datasets/cluster-backups.js";
 import type { Comparisons } from "./datasets/comparisons.js";
 import { describeProof } from "./reports/confirmed-text.js";
@@ -253,7 +253,7 @@ export class Executor {
       throw thrown;
     });
     observer.noteAttempt(to, { switchoverAtMs: 0 });
-    journal.recordLoss(0);
+    if (serverAt(view, to)?.status?.hasFailedWrites !== true) journal.recordLoss(0);
     await this.#complete(view, record, pauseMs, describeProof(view, to, "switchover"));
   }
 
@@ -272,6 +272,8 @@ export class Executor {
     if (status?.runId !== before?.runId)
       throw new ClusterduckError("UNREACHABLE", `${to} restarted during its promotion`);
     journal.step(`${to} is the primary`);
+    if (before?.hasFailedWrites === true && to !== view.primary?.addr)
+      journal.step(`Replicated writes had failed on ${to} (unexpected_error_replies), so it may lack data`);
     const note = by === BY_INITIAL_PRIMARY || by === BY_ADOPTION ? reason : "";
     const end = { isDone: true, note, pauseMs, ...(confirmedWrites && { confirmedWrites }) };
     if (before === null || status === null) await journal.end(record, end);
@@ -307,7 +309,7 @@ export class Executor {
     const others = view.servers
       .filter(isLive)
       .filter(({ addr, status }) => addr !== to && status.role !== "primary" && !status.isLoading);
-    const recent = others.filter(({ addr, status }) => staleness(view, addr, status) === null);
+    const recent = others.filter((server) => replicaShortfall(view, server) === null);
     const attached = others.filter(({ status }) => status.source === to && status.keys === 0);
     const roster = inheritedRoster(view, { ...(serverAt(view, to) as LiveServer), status: statuses.primary });
     const evidence = {

@@ -67,7 +67,7 @@ type TrackedServer = {
   /** The time of the report after which the agent was found absent. */
   absentReportMs: number | null;
   runId: string;
-  wasFoundWritable: boolean;
+  readonly watchedMs: number;
 };
 
 export class ClusterObserver {
@@ -261,9 +261,6 @@ export class ClusterObserver {
     const { result } = server.probe;
     if (result.status !== null && result.status.runId !== server.runId) {
       server.runId = result.status.runId;
-      const { role, isLoading, uptimeMs } = result.status;
-      // Redis counts its uptime in whole seconds.
-      server.wasFoundWritable = role === "primary" && !isLoading && uptimeMs > 2 * TIMING.secondMs;
       // A restart may have fixed whatever made the last action fail.
       server.attempts = {
         ...server.attempts,
@@ -290,7 +287,7 @@ export class ClusterObserver {
       writableMs: writable.length === 0 ? null : Math.max(...writable),
       agent,
       lastRunId: server.runId,
-      wasFoundWritable: server.wasFoundWritable,
+      watchedMs: server.watchedMs,
       isForeign: isForeignNode(replica.state, node),
       abortedId: abort && Number(abort.id),
       isOutOfService: isOutOfService(replica.state, nodeKey(node)),
@@ -383,7 +380,7 @@ export class ClusterObserver {
         writableMs: null,
         absentReportMs: null,
         runId: "",
-        wasFoundWritable: false,
+        watchedMs: clock.monotonicMs(),
       });
     }
   }

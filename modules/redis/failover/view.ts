@@ -62,6 +62,8 @@ export type ServerView = {
   readonly syncsEveryWrite?: boolean | undefined;
   /** When the server was last asked for `syncsEveryWrite`. */
   readonly fsyncAskedMs?: number | undefined;
+  /** When this leader began to watch the server. */
+  readonly watchedMs: number;
   /** When the server last responded to the leader or to any agent; at the earliest, when the leader began to watch it. */
   readonly respondedMs: number;
   /** The same, counting only responses to the leader, and the samples that it follows while it rests. */
@@ -84,8 +86,6 @@ export type ServerView = {
   readonly isForeign: boolean;
   /** The ID of the newest aborted failover that may have promoted this server since the committed primary was. */
   readonly abortedId?: number | undefined;
-  /** When the leader first saw this process, it was a writable primary that had been up for seconds. */
-  readonly wasFoundWritable: boolean;
   /** An operator has taken the node out of service, or is draining its host. */
   readonly isOutOfService: boolean;
   readonly attempts: ServerAttempts;

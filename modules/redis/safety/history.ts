@@ -11,6 +11,8 @@ type History = readonly { readonly id: string; readonly endOffset: number | null
 export type Lineage = { readonly history: History; readonly keys: number };
 
 const EPOCHS_MAX = 4;
+/** A primary pings its replicas through the replication stream, also while it is idle. */
+export const PING_BYTES = 14;
 /** Placeholder ID for a primary without a backlog, whose offset does not count its writes. */
 export const NO_BACKLOG_ID = "";
 

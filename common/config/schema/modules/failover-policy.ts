@@ -77,6 +77,11 @@ export const failoverPolicy = section({
   waitForPrimaryMs: defaulted("wait_for_primary", delay, "0s")
     .absentIf(0)
     .describe("After all servers have restarted, prefer the last primary's data, and wait this long for it"),
+  acceptDataLoss: defaulted("accept_data_loss", z.boolean(), false)
+    .absentIf(false)
+    .describe(
+      "For caches: promote a server that is empty or beyond max_lag, instead of waiting for an operator",
+    ),
   waitReplicas: defaulted("wait_replicas", z.int().min(0).max(100), 0)
     .absentIf(0)
     .describe(

@@ -2,15 +2,12 @@
 import { possibleHolders, proveConfirmed, witnessesNeeded, remembers } from "../../safety/confirmed.js";
 import type { ConfirmationFacts, Unproven } from "../../safety/confirmed.js";
 import { isFlushed, positionIn } from "../../safety/history.js";
-import { datasetId } from "../../../../common/redis/status.js";
+import { datasetId, hasLoadedAof } from "../../../../common/redis/status.js";
 import type { ServerStatus } from "../../../../common/redis/status.js";
 import { hasRestarted, isServing } from "../plan/primary-health.js";
 import { nodeHolders, rosterOf } from "../leases/roster-tracker.js";
 import { isLive } from "../view.js";
 import type { ClusterView } from "../view.js";
-
-/** A server that starts without files writes an AOF that holds only a header. */
-const NEW_AOF_BYTES_MAX = 256;
 
 /** Undefined without `wait_replicas`. */
 export function confirmationFacts(view: ClusterView): ConfirmationFacts | undefined {
@@ -52,7 +49,7 @@ function isPrimaryWhole(view: ClusterView): boolean {
       positionIn(evidence, status) !== null || (status.linkDownMs === null && !isFlushed(evidence, status))
     );
   const durable = evidence?.roster?.durable;
-  const isReloaded = status.linkDownMs === null && (status.keys > 0 || status.aofBytes > NEW_AOF_BYTES_MAX);
+  const isReloaded = status.linkDownMs === null && hasLoadedAof(status);
   return (
     durable?.addr === addr &&
     isReloaded &&

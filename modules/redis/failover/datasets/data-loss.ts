@@ -1,6 +1,6 @@
 /** Measures the writes that a failover lost. An offset also counts pings and expired keys, which are not writes. */
 import { counted } from "../../../../common/text/plural.js";
-import { divergedBytes, hasEpoch, positionIn } from "../../safety/history.js";
+import { PING_BYTES, divergedBytes, hasEpoch, positionIn } from "../../safety/history.js";
 import type { Lineage } from "../../safety/history.js";
 import type { ServerStatus } from "../../../../common/redis/status.js";
 import type { Replica } from "../../../../coordinator/replica/replica.js";
@@ -10,7 +10,6 @@ import { recordsOf } from "../records.js";
 import { isLive } from "../view.js";
 import type { ClusterView, LiveServer } from "../view.js";
 
-const PING_BYTES = 14;
 /** By default a primary pings its replicas every 10 s, and drops silent ones after 60 s. */
 const PINGS_MAX = 7;
 /** REPLCONF GETACK, which a primary sends when it shuts down. */
@@ -79,6 +78,8 @@ export class LossReporter {
       removedKeys: status.removedKeys - (lastSeen?.removedKeys ?? 0),
     });
     if (bytes === null || bytes <= (record.lostBytes ?? -1) || mayOverwrite(view, server)) return;
+    // Equal offsets do not show the writes that failed on the new primary.
+    if (bytes === 0 && view.primary?.status?.hasFailedWrites === true) return;
     // A server that has synced since the failover holds no trace of its own writes.
     if (status.replicationId === evidence?.history[0]?.id) return;
     this.#journal.attachTo(record.id);

@@ -12,8 +12,9 @@ export function needsBackup(view: ClusterView, server: LiveServer): boolean {
   if (status.keys === 0 || mayOverwrite(view, server) || entry?.releasedId === status.replicationId)
     return false;
   const bytes = divergedBytes(evidence, status);
-  // Offsets alone never justify replacing data by nothing.
-  if (bytes !== null && primary?.status?.keys !== 0) return bytes > policy.maxDiscardBytes;
+  // Offsets alone never justify replacing data by nothing, or by a dataset on which replicated writes have failed.
+  const isPrimarySound = primary?.status?.keys !== 0 && primary?.status?.hasFailedWrites !== true;
+  if (bytes !== null && isPrimarySound) return bytes > policy.maxDiscardBytes;
   // A replica of this primary process holds nothing else, even if a restart has erased its offset.
   return entry === undefined || abortedId !== undefined;
 }

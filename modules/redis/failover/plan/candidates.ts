@@ -1,89 +1,153 @@
-/** Which replicas are recent enough for an automatic failover, given the `ReplicationEvidence`. */
+/** What each server's dataset may lack, given the `ReplicationEvidence`, and which replicas are eligible. Pure. */
 import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import { formatDuration } from "../../../../common/text/duration.js";
 import { NO_BACKLOG_ID, hasEpoch, hasUnrecordedPromotion, isFlushed } from "../../safety/history.js";
+import { hasLoadedAof } from "../../../../common/redis/status.js";
 import type { ServerStatus } from "../../../../common/redis/status.js";
 import { hasCurrentId, positionOf } from "../datasets/lineage.js";
+import { hasRestarted } from "./primary-health.js";
 import { isLive } from "../view.js";
 import type { ClusterView, LiveServer, ServerView } from "../view.js";
+
+/** Why a dataset may be older than the policy allows. */
+export type Shortfall = {
+  /** A phrase that follows the server's address. */
+  readonly text: string;
+  /** The dataset is certainly empty or too old. Otherwise, nothing shows how recent it is. */
+  readonly isKnown: boolean;
+};
+
+const known = (text: string): Shortfall => ({ text, isKnown: true });
+const unknown = (text: string): Shortfall => ({ text, isKnown: false });
 
 /** Some keys expire or are deleted between the last observation and a crash. */
 const KEYS_TOLERANCE = 0.9;
 
-/** Why a server cannot justify an automatic failover, as a phrase that follows its address. Null if eligible. */
+export function eligibleReplicas(view: ClusterView): readonly LiveServer[] {
+  return view.servers
+    .filter(isLive)
+    .filter((server) => server !== view.primary && ineligibility(view, server) === null);
+}
+
+/** Why a replica cannot replace the primary without a wait for better data, as a phrase that follows its address. */
 export function ineligibility(view: ClusterView, server: ServerView): string | null {
-  const { status, failure } = server;
-  if (status === null)
-    return failure?.kind === "rejected" ? "rejects the leader's requests" : "does not respond";
-  if (status.role === "other") return "is not a standalone Redis server";
-  if (status.isLoading) return "is loading its data";
-  if (status.priority === 0) return "has replica-priority 0";
-  return wasPromotedByUs(view, server) ? null : staleness(view, server.addr, status);
+  if (!isLive(server))
+    return server.failure?.kind === "rejected" ? "rejects the leader's requests" : "does not respond";
+  const { role, isLoading, priority } = server.status;
+  if (role === "other") return "is not a standalone Redis server";
+  if (isLoading) return "is loading its data";
+  if (priority === 0) return "has replica-priority 0";
+  return wasPromotedByUs(view, server) ? null : (replicaShortfall(view, server)?.text ?? null);
 }
 
-/** Why a replica's data may be older than the policy allows. Null if it is recent enough. */
-export function staleness(view: ClusterView, addr: string, status: ServerStatus): string | null {
+/** Null if the dataset is recent enough. */
+export function shortfallOf(view: ClusterView, server: LiveServer): Shortfall | null {
+  return server === view.primary ? primaryShortfall(view, server) : replicaShortfall(view, server);
+}
+
+/** For a primary that is back after a restart or a demotion. */
+function primaryShortfall(view: ClusterView, { status }: LiveServer): Shortfall | null {
+  const position = positionOf(view, status);
+  if (isEmptied(view, status)) return known("is empty");
+  if (position === null) return hasWholeAof(view, status) ? null : unknown("may have lost data");
+  if (!hasRestarted(view, status) || isAtLeast(position, view.evidence?.lastSeen?.offset)) return null;
+  return snapshotShortfall(view, status, position);
+}
+
+/** The rules are in order: proofs first, then what the leader has recorded. */
+export function replicaShortfall(view: ClusterView, { addr, status }: LiveServer): Shortfall | null {
+  if (isFlushed(view.evidence, status))
+    return known("is empty, probably after a full sync that did not complete");
+  if (isProvenByPosition(view, status)) return null;
+  const isUnwatched = wasUnwatched(view, addr) && !status.isLinkUp;
+  if (!isUnwatched && isProvenByLink(view, addr, status)) return null;
+  const recorded = recordedShortfall(view, addr, status);
+  const shortfall = isUnwatched
+    ? (recorded ?? unknown("was not watched when the primary was last seen"))
+    : recorded;
+  const isBeyondDoubt = isEmptied(view, status) || view.evidence?.outdated?.includes(addr) === true;
+  return shortfall !== null && isBeyondDoubt ? known(shortfall.text) : shortfall;
+}
+
+function recordedShortfall(view: ClusterView, addr: string, status: ServerStatus): Shortfall | null {
   const { evidence, policy } = view;
-  if (isFlushed(evidence, status)) return "is empty, probably after a full sync that did not complete";
-  const wasConnected = (disconnectedMs(view, status) ?? 0) <= policy.maxDisconnectMs + TIMING.secondMs;
-  // A position is a proof, whatever the leader thought of the replica before.
-  if (wasConnected && (positionOf(view, status) ?? -1) >= requiredPosition(view, status)) return null;
-  // Without coordinators the primary may have accepted writes for any length of time after losing such a replica.
-  const isUnwatched = view.mode === "auto" && view.record?.replication?.terms?.watched[addr] === undefined;
-  const isUnobserved =
-    view.record?.replication?.terms !== undefined &&
-    view.primary?.writableMs === null &&
-    evidence?.lastSeen === undefined;
-  if (isUnwatched && isUnobserved && !status.isLinkUp)
-    return "was down or out of service when the primary was last seen";
-  return isProvenByLink(view, addr, status) ? null : recordedStaleness(view, addr, status);
+  if (evidence === undefined) return unknown("was not seen in sync with the primary");
+  const entry = evidence.replicas[addr];
+  const position = positionOf(view, status);
+  const disconnected = known(
+    `was disconnected for more than ${formatDuration(policy.maxDisconnectMs)} (max_disconnect)`,
+  );
+  if (entry === undefined || entry.exclusion === "syncing")
+    return unknown("has not completed a sync from the primary");
+  if (entry.exclusion === "lagging")
+    return known(`lagged by more than ${formatDuration(policy.maxLagMs)} (max_lag)`);
+  if (entry.exclusion === "disconnected") return disconnected;
+  const isSameProcess = status.runId === entry.runId;
+  if (position === null && (isSameProcess || status.linkDownMs !== null))
+    return status.role === "replica" && status.source !== view.primary?.addr
+      ? known(`replicates from ${status.source}`)
+      : known("has copied a dataset that is not the primary's");
+  if (isSameProcess) return wasConnected(view, status) ? null : disconnected;
+  const wasInSync = entry.exclusion === null && entry.behindSinceMs === null;
+  // An RDB file may be hours old, so its offset is checked. An AOF has none, but is written continuously.
+  if (position !== null)
+    return wasInSync && isAtLeast(position, evidence.lastSeen?.settledOffset || undefined)
+      ? null
+      : snapshotShortfall(view, status, position);
+  if (!wasInSync) return unknown("restarted, and did not catch up before the primary was lost");
+  return hasWholeAof(view, status) ? null : unknown("restarted, and may have lost data");
 }
 
-/** The position from which a server lacks at most the writes of `max_lag`. Infinity if that is unknown. */
-function requiredPosition(view: ClusterView, { replicationId }: ServerStatus): number {
+function snapshotShortfall(view: ClusterView, status: ServerStatus, position: number): Shortfall {
+  return position < (requiredPosition(view, status) ?? 0)
+    ? known(
+        `restarted from a snapshot that lacks more than ${formatDuration(view.policy.maxLagMs)} of writes (max_lag)`,
+      )
+    : unknown("restarted, and may have lost data");
+}
+
+/** The server has no keys although the cluster had some, and no writes have deleted them. */
+function isEmptied(view: ClusterView, status: ServerStatus): boolean {
+  const hasNothing = status.keys === 0 && !hasLoadedAof(status) && positionOf(view, status) === null;
+  return hasNothing && view.evidence?.keys !== 0;
+}
+
+/**
+ * Whether a restarted server has an AOF that shows no sign of damage. Far fewer keys than the primary had in its last
+ * second are such a sign, but prove no loss.
+ */
+export function hasWholeAof(view: ClusterView, status: ServerStatus): boolean {
+  const { lastSeen, keys = 0 } = view.evidence ?? {};
+  const hasShrunk = lastSeen !== undefined && status.keys < keys * KEYS_TOLERANCE;
+  return status.hasAof && !isEmptied(view, status) && !hasShrunk;
+}
+
+/** A position is a proof, whatever the leader thought of the replica before. */
+function isProvenByPosition(view: ClusterView, status: ServerStatus): boolean {
+  return wasConnected(view, status) && isAtLeast(positionOf(view, status), requiredPosition(view, status));
+}
+
+/** The position from which a server lacks at most the writes of `max_lag`. */
+function requiredPosition(view: ClusterView, { replicationId }: ServerStatus): number | undefined {
   const { evidence, record, policy } = view;
   const [own, inherited] = evidence?.history ?? [];
   const reignMs = (lastWriteWallMs(view) ?? Infinity) - (record?.end.atMs ?? 0);
   const isNewPrimary = reignMs <= policy.maxLagMs && record?.replaced !== record?.to;
   // Under an earlier ID, the same offset may stand for less: a primary without a backlog does not count its writes.
   const sampled = replicationId === own?.id ? evidence?.lastSeen?.requiredOffset : undefined;
-  return sampled ?? (isNewPrimary ? inherited?.endOffset : undefined) ?? Infinity;
+  return sampled ?? (isNewPrimary ? inherited?.endOffset : undefined) ?? undefined;
 }
 
-/** When the committed primary was last known to accept writes, Unix milliseconds. */
-export function lastWriteWallMs({ primary, nowMs, wallMs }: ClusterView): number | null {
-  return primary?.writableMs == null ? null : wallMs - (nowMs - primary.writableMs);
+/** False if either offset is unknown. */
+export function isAtLeast(position: number | null, offset: number | undefined): boolean {
+  return position !== null && offset !== undefined && position >= offset;
 }
 
-function recordedStaleness(view: ClusterView, addr: string, status: ServerStatus): string | null {
-  const { evidence, policy } = view;
-  const entry = evidence?.replicas[addr];
-  if (evidence === undefined) return "was not seen in sync with the primary";
-  const disconnected = `was disconnected for more than ${formatDuration(policy.maxDisconnectMs)} (max_disconnect)`;
-  if (entry === undefined || entry.exclusion === "syncing")
-    return "has not completed a sync from the primary";
-  if (entry.exclusion === "lagging")
-    return `lagged by more than ${formatDuration(policy.maxLagMs)} (max_lag)`;
-  if (entry.exclusion === "disconnected") return disconnected;
-  const position = positionOf(view, status);
-  if (status.runId === entry.runId) {
-    if (position === null)
-      return status.role === "replica" && status.source !== view.primary?.addr
-        ? `replicates from ${status.source}`
-        : "has copied a dataset that is not the primary's";
-    return (disconnectedMs(view, status) ?? 0) > policy.maxDisconnectMs + TIMING.secondMs
-      ? disconnected
-      : null;
-  }
-  if (entry.exclusion === "restarted" || entry.behindSinceMs !== null)
-    return "restarted, and did not catch up before the primary was lost";
-  // An RDB file may be hours old, so its offset is checked. An AOF has none, but is written continuously.
-  // A replica without a known offset whose link has been up since its restart has copied some other dataset.
-  const isIntact =
-    position === null
-      ? status.hasAof && status.linkDownMs === null && !hasFewerKeys(view, status)
-      : position >= (evidence.lastSeen?.settledOffset || Infinity);
-  return isIntact ? null : "restarted, and may have lost data";
+/** Without coordinators, the primary may have accepted writes for any length of time after losing such a replica. */
+function wasUnwatched({ mode, record, primary, evidence }: ClusterView, addr: string): boolean {
+  const terms = record?.replication?.terms;
+  const isUnobserved = primary?.writableMs === null && evidence?.lastSeen === undefined;
+  return mode === "auto" && isUnobserved && terms !== undefined && terms.watched[addr] === undefined;
 }
 
 /** Whether a replica's link status proves that it caught up after the leader's last observation. */
@@ -122,10 +186,13 @@ function disconnectedMs(
     : Math.min(linkDownMs, reignMs) - (nowMs - writableMs);
 }
 
-export function eligibleReplicas(view: ClusterView): readonly LiveServer[] {
-  return view.servers
-    .filter(isLive)
-    .filter((server) => server !== view.primary && ineligibility(view, server) === null);
+function wasConnected(view: ClusterView, status: ServerStatus): boolean {
+  return (disconnectedMs(view, status) ?? 0) <= view.policy.maxDisconnectMs + TIMING.secondMs;
+}
+
+/** When the committed primary was last known to accept writes, Unix milliseconds. */
+export function lastWriteWallMs({ primary, nowMs, wallMs }: ClusterView): number | null {
+  return primary?.writableMs == null ? null : wallMs - (nowMs - primary.writableMs);
 }
 
 /** Whether the target of the failover in progress is already promoted. It may have accepted writes since. */
@@ -172,11 +239,4 @@ export function defersToPrimary(view: ClusterView, server: LiveServer): boolean 
 
 export function isRestartedReplica({ evidence }: ClusterView, { addr, status }: LiveServer): boolean {
   return status.linkDownMs === null && evidence?.replicas[addr]?.runId !== status.runId;
-}
-
-/** Whether a restarted server holds clearly fewer keys than the primary did. */
-export function hasFewerKeys({ evidence }: ClusterView, { keys }: ServerStatus): boolean {
-  if (evidence === undefined) return false;
-  // Without `lastSeen` the committed count is accurate only within a factor of two.
-  return keys < evidence.keys * (evidence.lastSeen === undefined ? 0.5 : KEYS_TOLERANCE);
 }

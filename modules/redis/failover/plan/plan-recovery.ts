@@ -3,18 +3,12 @@ import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import { BY_AUTO_FAILOVER } from "../../../../common/model/redis/failover.js";
 import { formatUtcTime } from "../../../../common/text/time-format.js";
 import { holdsAllOf } from "../../safety/history.js";
-import {
-  defersToPrimary,
-  eligibleReplicas,
-  hasFewerKeys,
-  isKnownBehind,
-  isRestartedReplica,
-  isUpToDate,
-  wasPromotedByUs,
-} from "./candidates.js";
+import { andList } from "../../../../common/text/name-list.js";
+import { eligibleReplicas, shortfallOf, wasPromotedByUs } from "./candidates.js";
+import { dataWaitFor, isAwaited } from "./data-wait.js";
 import { doubtAbout } from "../datasets/confirmed-writes.js";
-import { hasCurrentId, positionOf } from "../datasets/lineage.js";
-import { planPromotion, planSwitchover } from "./plan-promotion.js";
+import { hasCurrentId } from "../datasets/lineage.js";
+import { planPromotion } from "./plan-promotion.js";
 import { planProof } from "./plan-proof.js";
 import {
   agentExpectedUntilMs,
@@ -26,7 +20,7 @@ import {
 } from "./primary-health.js";
 import { waitForOperator } from "../reports/problems.js";
 import { nextRoleChangeMs } from "../role-changes.js";
-import { isAwaited, isDoubtful, isUnwanted, rankCandidates, successorOf } from "./succession.js";
+import { isUnwanted, rankCandidates, successorOf } from "./succession.js";
 import { isLive, wait } from "../view.js";
 import type { ClusterView, FailoverAction, LiveServer, PrimaryChoice, ServerView } from "../view.js";
 
@@ -110,111 +104,42 @@ function planResume(view: ClusterView, primary: LiveServer): FailoverAction {
       });
 }
 
-/** The newest data wins, unless a server that is missing may bring newer data. */
+/** The newest data wins, after a wait for missing servers that may bring newer data. */
 function planSuccession(view: ClusterView, primary: ServerView, cause: Cause): FailoverAction {
-  if (view.servers.some((server) => isAwaited(view, server))) return { kind: "probeAgain" };
-  const best = successorOf(view);
-  const doubt = best === undefined ? null : doubtAbout(view, best.addr);
-  if (best !== undefined && doubt !== null) return planProof(view, best, doubt, cause.reason);
-  if (best === undefined || primary.status?.isLoading !== false)
-    return planFailover(view, primary, best, cause);
-  const objection = objectionAfterRestart(view, primary as LiveServer, best);
-  if (objection !== null) return waitForOperator(view, `${cause.reason} ${objection}`);
-  const comparison =
-    best === primary ? "no replica holds newer data" : `may hold less data than ${best.addr}`;
-  return planAutoPromotion(view, best, { reason: `${cause.reason}, and ${comparison}` });
-}
-
-/** The primary is missing. If it returns, nothing is lost, which is worth a wait if no replica has its last writes. */
-function planFailover(
-  view: ClusterView,
-  primary: ServerView,
-  best: LiveServer | undefined,
-  cause: Cause,
-): FailoverAction {
   const { nowMs, wallMs } = view;
-  const eligible = eligibleReplicas(view);
-  if (best === undefined || eligible.length === 0)
-    return waitForOperator(view, `${cause.reason}, and no replica is eligible for automatic failover`);
-  // No eligible replica has newer data than `best`, so each of them vouches for it.
-  const witnesses = [best, ...eligible];
-  const waitMs = Math.min(...witnesses.map((server) => patienceMs(view, primary, server)));
-  const untilMs = isLive(primary)
-    ? Infinity
-    : Math.min(primary.respondedMs, primary.writableMs ?? Infinity) + waitMs;
-  if (nowMs >= untilMs || witnesses.some((server) => isUpToDate(view, server)))
-    return planAutoPromotion(view, best, cause);
-  const until =
-    untilMs === Infinity
-      ? ""
-      : ` until ${formatUtcTime(wallMs + untilMs - nowMs, wallMs)}, and then promotes ${best.addr}`;
-  return waitForOperator(
-    view,
-    `${cause.reason}. ${best.addr} may lack writes, so failover waits for the primary${until}`,
-  );
-}
-
-/** How long to wait for a missing primary before its data is given up for that of a replica that may lack writes. */
-function patienceMs(view: ClusterView, primary: ServerView, replica: LiveServer): number {
-  const { waitForPrimaryMs, busyTimeoutMs } = view.policy;
-  // A replica that restarted may have stopped long before the primary, unless both lost power.
-  const mayBeOld =
-    isRestartedReplica(view, replica) && (primary.failure?.kind !== "silent" || isKnownBehind(view, replica));
-  return (
-    (defersToPrimary(view, replica) ? waitForPrimaryMs : undefined) ??
-    Math.min(busyTimeoutMs, mayBeOld ? Infinity : TIMING.restartMs)
-  );
-}
-
-/** Why the operator must decide although the primary is back, as a phrase that follows "ADDR restarted". */
-function objectionAfterRestart(view: ClusterView, primary: LiveServer, best: LiveServer): string | null {
-  const { evidence } = view;
-  const { status } = primary;
-  const [own, bests] = [positionOf(view, status), positionOf(view, best.status)];
-  const eligible = eligibleReplicas(view);
-  // Writes since the restart hide how many keys the primary came back with.
-  const hasOwnWrites =
-    primary.wasFoundWritable && status.hasAof && own === null && status.keys > best.status.keys;
-  if (hasOwnWrites && eligible.length > 0 && !best.status.isLinkUp)
-    return `and accepted writes before it could be fenced, so it and ${best.addr} may each hold data that the other lacks`;
-  if (eligible.length > 0) return null;
-  const hasLostKeys = hasFewerKeys(view, status);
-  const missing = view.servers
-    .filter((server) => server.status?.isLoading !== false && !server.isForeign)
-    .filter(
-      ({ addr }) => hasLostKeys || evidence === undefined || evidence.replicas[addr]?.exclusion === null,
+  const noReplica = `${cause.reason}, and no replica is eligible for automatic failover`;
+  if (view.servers.some((server) => isAwaited(view, primary, server))) return { kind: "probeAgain" };
+  const best = successorOf(view);
+  if (best === undefined) return waitForOperator(view, noReplica);
+  const doubt = doubtAbout(view, best.addr);
+  if (doubt !== null) return planProof(view, best, doubt, cause.reason);
+  const dataWait = dataWaitFor(view, primary, best);
+  if (dataWait === null)
+    return planAutoPromotion(view, best, { ...cause, reason: cause.reason + comparisonOf(primary, best) });
+  const { untilMs } = dataWait;
+  const holders = andList(dataWait.missing.map(({ addr }) => addr));
+  if (nowMs >= untilMs) {
+    const risk = `${best.addr} ${shortfallOf(view, best)?.text ?? "may lack the last writes"}`;
+    const reason = `${cause.reason}. ${risk}. Newer writes may remain on ${holders}, and are backed up if they return`;
+    return planAutoPromotion(view, best, { ...cause, reason });
+  }
+  const isPrimaryMissing = dataWait.missing.includes(primary);
+  if (untilMs === Infinity)
+    return waitForOperator(
+      view,
+      isPrimaryMissing ? noReplica : `${cause.reason} and may have lost data that ${holders} still holds`,
     );
-  const hasAllWrites =
-    own === null
-      ? status.hasAof && (evidence === undefined ? status.keys > 0 : !hasLostKeys)
-      : !hasRestarted(view, status) || own >= (evidence?.lastSeen?.offset ?? Infinity);
-  if (missing.length > 0 && !hasAllWrites)
-    return `and may have lost data that ${missing.map(({ addr }) => addr).join(" or ")} still holds`;
-  // Without an AOF, a server that is empty and has no offset has loaded nothing that it held as the primary.
-  const isComparable = own !== null || (status.keys === 0 && !status.hasAof);
-  const isProvenNewer = isComparable && bests !== null && best.status.priority > 0;
-  return best === primary || isProvenNewer
-    ? null
-    : `with less data than ${best.addr}, which is not eligible for automatic failover`;
+  const until = formatUtcTime(wallMs + untilMs - nowMs, wallMs);
+  const situation = `${cause.reason}. ${best.addr} may lack writes, so failover waits for ${isPrimaryMissing ? "the primary" : holders} until ${until}, and then promotes ${best.addr}`;
+  return { ...waitForOperator(view, situation), untilMs };
 }
 
-/** Switches over from a primary that cannot save its data, or that was promoted only for its data. Null if it stays. */
-export function planRelief(view: ClusterView, primary: LiveServer): FailoverAction | null {
-  const { addr, isRejectingWrites, node } = primary;
-  const isInterim = view.record?.isInterim === true;
-  const isFailing = isRejectingWrites && node.overlay === null && view.wallMs >= view.cooldownUntilMs;
-  const best = rankCandidates(
-    view,
-    view.mode === "auto" && (isInterim || isFailing) ? eligibleReplicas(view) : [],
-  )
-    .filter(({ status, attempts }) => status.isLinkUp && attempts.switchoverAtMs <= view.nowMs)
-    .filter(({ status }) => status.replicationId === primary.status.replicationId)
-    .find((server) => isFailing || !(isUnwanted(server) || isDoubtful(view, server)));
-  if (best === undefined) return null;
-  const cause: Cause = isFailing
-    ? { reason: `${addr} rejected writes because it cannot save its data`, isForStall: true }
-    : { reason: `${addr} was promoted only because it had the newest data` };
-  return planSwitchover(view, addr, { addr: best.addr, by: BY_AUTO_FAILOVER, ...cause });
+/** Completes the reason for a choice in which the primary took part. */
+function comparisonOf(primary: ServerView, best: LiveServer): string {
+  if (primary.status?.isLoading !== false) return "";
+  return best === primary
+    ? ", and no replica holds newer data"
+    : `, and may hold less data than ${best.addr}`;
 }
 
 function planAutoPromotion(view: ClusterView, server: LiveServer, cause: Cause): FailoverAction {

@@ -8,7 +8,7 @@ import { doubtAbout } from "../datasets/confirmed-writes.js";
 import { planExternalRequest } from "./external-primary.js";
 import { planPromotion, planSwitchover } from "./plan-promotion.js";
 import { agentExpectedUntilMs, isAgentLate, isServing, mayBeSlow } from "./primary-health.js";
-import { datasetOf, isUnwanted, rankCandidates } from "./succession.js";
+import { datasetOf, isDamaged, isUnwanted, rankCandidates } from "./succession.js";
 import { isForeignPrimary, isLive, serverAt, wait } from "../view.js";
 import type { FailoverAction, ClusterView, LiveServer, OperatorRequest, SwitchOverFrom } from "../view.js";
 
@@ -70,7 +70,8 @@ function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): 
   if (others.some((server) => mayBeSlow(view, server) && server.node.state !== "down"))
     return { kind: "probeAgain" };
   const own = datasetOf(view, target);
-  const isNewer = (server: LiveServer): boolean => compareData(datasetOf(view, server), own) > 0;
+  const isNewer = (server: LiveServer): boolean =>
+    !isDamaged(view, server) && compareData(datasetOf(view, server), own) > 0;
   const [ahead] = rankCandidates(view, others.filter(isLive).filter(isNewer));
   // If the other server is unproven too, the gate explains both.
   const isBetter =
@@ -126,6 +127,7 @@ function planSwitchOverFrom(
   const isUnreported = (server: LiveServer): boolean => view.nowMs < agentExpectedUntilMs(server);
   const [to] = suitable.toSorted(
     (left, right) =>
+      Number(isDamaged(view, left)) - Number(isDamaged(view, right)) ||
       isStopping(left) - isStopping(right) ||
       Number(isAgentLate(view, left)) - Number(isAgentLate(view, right)) ||
       left.status.priority - right.status.priority ||

@@ -2,7 +2,17 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { CONFIG_DEFAULTS } from "../../../../common/config/defaults.js";
-import { BY_AUTO_FAILOVER } from "../../../../common/model/redis/failover.js";
+import {
+  EMPTY,
+  FROM_AOF,
+  exited,
+  failoverTo,
+  fenced,
+  fromRdb,
+  healthy,
+  planned,
+  recorded,
+} from "../../../../test/support/failover-plans.js";
 import {
   NOW_MS,
   aServer,
@@ -14,65 +24,11 @@ import {
 import { nodeRecord } from "../../../../test/support/fake-replica.js";
 import type { Activity } from "../../../../common/model/redis/lease.js";
 import type { ServerStatus } from "../../../../common/redis/status.js";
-import type { ReplicaEvidence } from "../../../../coordinator/state/failover/model.js";
 import { overwriteId } from "../datasets/overwrites.js";
 import { roleChangeProblems } from "../role-changes.js";
 import { plan } from "./plan.js";
 import { successorOf } from "./succession.js";
 import type { ClusterView, ServerView } from "../view.js";
-
-/** An automatic failover that has begun. */
-function failoverTo(to: string) {
-  return { id: "2", cluster: "cache", from: null, to, by: BY_AUTO_FAILOVER, beganAtMs: 0, end: null };
-}
-
-/** The action in one line. */
-function planned(servers: readonly ServerView[], changes: Partial<ClusterView> = {}): string {
-  const action = plan(aView(servers, changes));
-  switch (action.kind) {
-    case "wait":
-      return ["wait", ...action.problems.map(({ message, hint }) => `${message} | ${hint}`)].join(": ");
-    case "refuse":
-      return `refuse: ${action.problem.message} | ${action.problem.hint}`;
-    case "begin":
-    case "switchover":
-      return `${action.kind} ${action.choice.addr}`;
-    case "expireLeases":
-      return `expireLeases detach=${action.detach.join()} revoke=${action.revoke.join()}`;
-    case "attach":
-    case "authenticate":
-      return `${action.kind} ${action.addrs.join()}`;
-    case "abort":
-    case "probeAgain":
-      return action.kind;
-    default:
-      return `${action.kind} ${action.addr}`;
-  }
-}
-
-function exited(agoMs = 100, more = {}): ServerView {
-  const node = nodeRecord("cache", "a:1", { role: "primary", state: "down", isConclusive: true, ...more });
-  const failure = { kind: "refused", message: "refused" } as const;
-  return aServer("a:1", null, { node, failure, respondedMs: NOW_MS - agoMs, writableMs: NOW_MS - agoMs });
-}
-
-function recorded(entry: Partial<ReplicaEvidence>): Partial<ClusterView> {
-  const replicas = { "b:1": { runId: "run", behindSinceMs: null, exclusion: null, ...entry } };
-  return { evidence: someEvidence({ replicas }) };
-}
-
-const healthy = aServer("a:1", { role: "primary" });
-const FROM_AOF = {
-  runId: "new",
-  replicationId: "other",
-  offset: 0,
-  hasBacklog: false,
-  linkDownMs: null,
-  hasAof: true,
-};
-const EMPTY = { ...FROM_AOF, hasAof: false, keys: 0 };
-const fromRdb = (offset: number) => ({ runId: "new", offset, hasBacklog: false, linkDownMs: null });
-const fenced = (addr: string, status: Partial<ServerStatus>) => aServer(addr, { role: "fenced", ...status });
 
 test("the replica with the most data is promoted, then by replica-priority, then by zone", () => {
   const near = { agent: anAgent({ state: "following", zone: "z" }) };
@@ -171,7 +127,7 @@ test("the predecessor replaces a primary that is lost within max_lag of its prom
   };
 
   assert.equal(after(1_000), "begin b:1");
-  assert.match(after(6_000), /no replica is eligible/);
+  assert.match(after(6_000), /waits for the primary/);
 });
 
 const INELIGIBLE: readonly (readonly [string, Partial<ServerStatus>, Partial<ClusterView>, RegExp])[] = [
@@ -185,29 +141,46 @@ const INELIGIBLE: readonly (readonly [string, Partial<ServerStatus>, Partial<Clu
     /not completed a sync.*0 keys \(the primary had 100\)/,
   ],
   ["restarted empty", EMPTY, {}, /restarted, and may have lost data/],
-  ["restarted from an old RDB file", fromRdb(500), {}, /restarted, and may have lost data/],
+  [
+    "restarted from an RDB file that is known to be old",
+    fromRdb(500),
+    {
+      evidence: someEvidence({
+        lastSeen: { atMs: 0, offset: 1_000, settledOffset: 900, requiredOffset: 600 },
+      }),
+    },
+    /snapshot that lacks more than 5 ?s of writes/,
+  ],
   [
     "restarted and copied an unknown server",
     { ...FROM_AOF, linkDownMs: 0 },
     {},
-    /restarted, and may have lost data/,
+    /copied a dataset that is not the primary's/,
   ],
-  ["restarted with a truncated AOF", { ...FROM_AOF, keys: 60 }, {}, /restarted, and may have lost data/],
   [
-    "was down while the primary accepted writes",
+    "has been syncing for longer than max_disconnect",
     FROM_AOF,
-    recorded({ behindSinceMs: 1 }),
-    /did not catch up/,
+    { evidence: { ...recorded({ exclusion: "syncing" }).evidence, outdated: ["b:1"] } },
+    /not completed a sync/,
   ],
   ["replicates from elsewhere", { source: "x:1", replicationId: "x" }, {}, /replicates from x:1/],
 ];
 
 for (const [why, status, changes, message] of INELIGIBLE)
   test(`a replica that ${why} is not promoted, and the message says what promoting it would lose`, () => {
-    const action = planned([exited(), aServer("b:1", status)], changes);
+    const after = (lostMs: number, policy = {}): string => {
+      const link = status.linkDownMs ? { linkDownMs: status.linkDownMs + lostMs } : {};
+      return planned([exited(lostMs), aServer("b:1", { ...status, ...link })], {
+        ...changes,
+        policy: { ...CONFIG_DEFAULTS.failover, ...policy },
+      });
+    };
+    const action = after(900_000);
 
     assert.match(action, /^wait: .*no replica is eligible.*duckctl nodes promote cache ADDR$/);
     assert.match(action, message);
+    assert.match(after(9_000, { acceptDataLoss: true }), /waits for the primary until/);
+    assert.equal(after(10_000, { acceptDataLoss: true }), "begin b:1");
   });
 
 test("an eligible replica that may lack writes is promoted only after the primary had time to return", () => {
@@ -276,11 +249,11 @@ const RESTARTS: readonly (readonly [string, Partial<ServerStatus>, Partial<Serve
     ["nothing, like the replica", EMPTY, EMPTY, /^begin a:1/],
     ["its AOF, while the replica is down", FROM_AOF, null, /^begin a:1/],
     ["a current RDB file, while the replica is down", fromRdb(1_000), null, /^begin a:1/],
-    ["an old RDB file, while the replica is down", fromRdb(400), null, /^wait: .*b:1 still holds/],
+    ["an old RDB file, while the replica is down", fromRdb(400), null, /^wait: .*waits for b:1 until/],
     ["nothing, while the replica is down", EMPTY, null, /^wait: .*b:1 still holds/],
     ["nothing, and the replica has the snapshot of its first sync", EMPTY, fromRdb(14), /^begin b:1/],
     ["nothing, and that snapshot is empty", EMPTY, { ...fromRdb(0), keys: 0 }, /^begin b:1/],
-    ["nothing, and the replica has old data", EMPTY, { ...FROM_AOF, keys: 10 }, /^wait: .*not eligible/],
+    ["nothing, and the replica has old data", EMPTY, { ...FROM_AOF, keys: 10 }, /^begin b:1/],
   ];
 
 for (const [what, primary, replica, expected] of RESTARTS)
@@ -858,7 +831,7 @@ test("a link to the primary's previous process neither makes a replica eligible 
   const evidence = someEvidence({ history: [{ id: "", endOffset: null }], replicas: {} });
   const stale = aServer("b:1", { isLinkUp: true, replicationId: "old" });
 
-  assert.match(planned([exited(), stale], { evidence }), /no replica is eligible/);
+  assert.match(planned([exited(), stale], { evidence }), /^wait: .*b:1 has not completed a sync/);
   assert.equal(planned([healthy, stale], { evidence }), "detach b:1");
 });
 

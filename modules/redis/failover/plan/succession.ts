@@ -4,97 +4,123 @@ import { compareText } from "../../../../common/text/compare-text.js";
 import { newestOf } from "../../safety/datasets.js";
 import type { Dataset } from "../../safety/datasets.js";
 import { isFlushed } from "../../safety/history.js";
-import type { ServerStatus } from "../../../../common/redis/status.js";
 import {
   defersToPrimary,
-  hasFewerKeys,
+  hasWholeAof,
   ineligibility,
+  isAtLeast,
   isKnownBehind,
   isProvenByLink,
   isUpToDate,
   lastWriteWallMs,
-  staleness,
+  shortfallOf,
 } from "./candidates.js";
 import { doubtAbout } from "../datasets/confirmed-writes.js";
 import { isPromotable } from "../leases/lease-terms.js";
-import { awaitsWitness, positionOf } from "../datasets/lineage.js";
+import { positionOf } from "../datasets/lineage.js";
 import { hasProcessExited, isAgentLate } from "./primary-health.js";
 import { isLive } from "../view.js";
 import type { ClusterView, LiveServer, ServerView } from "../view.js";
 
+type Standing = Dataset["standing"];
+
+/** With `wait_for_primary`, the primary stopped last, and may have deleted half of its keys since its replicas stopped. */
+const LAST_STOPPED_KEYS_FACTOR = 2;
+
 /** The server that should be the primary, whether or not its data is recent enough for an automatic failover. */
 export function successorOf(view: ClusterView): LiveServer | undefined {
-  // A node that was just added may have been detached before its first sync was recorded.
-  const isRelated = (status: ServerStatus): boolean =>
-    status.role === "replica" || (status.role === "fenced" && positionOf(view, status) !== null);
-  const contenders = view.servers
-    .filter(isLive)
-    .filter(
-      ({ status, isForeign }) =>
-        !status.isLoading && status.role !== "other" && (!isForeign || isRelated(status)),
-    );
-  const byData = rankCandidates(view, contenders);
-  // A proof outranks a guess, but does not make up for data that is older than the policy allows.
-  const proven = byData
-    .filter(({ addr }) => doubtAbout(view, addr) === null)
-    .filter(
-      (each) =>
-        each === byData[0] || each === view.primary || staleness(view, each.addr, each.status) === null,
-    );
-  const ranked = proven.length > 0 && proven[0] !== byData[0] ? proven : byData;
-  const isWanted = (server: LiveServer): boolean =>
-    !isUnwanted(server) && ineligibility(view, server) === null;
+  const contenders = view.servers.filter(isLive).filter((server) => isContender(view, server));
+  const ranked = preferProven(view, rankCandidates(view, contenders));
+  const [best] = ranked;
+  if (best === undefined || !isUnwanted(best) || view.allowsInterim) return best;
   // Older coordinators cannot record that a primary must hand over, so an unwanted one would stay.
-  return ranked[0] !== undefined && isUnwanted(ranked[0]) && !view.allowsInterim
-    ? (ranked.find(isWanted) ?? ranked[0])
-    : ranked[0];
+  return ranked.find((server) => !isUnwanted(server) && ineligibility(view, server) === null) ?? best;
 }
 
-/** Best first: by data, and then by fitness. */
+function isContender(view: ClusterView, { status, isForeign }: LiveServer): boolean {
+  if (status.isLoading || status.role === "other") return false;
+  if (!isForeign || status.role === "replica") return true;
+  // A node that was just added may have been detached before its first sync was recorded.
+  return status.role === "fenced" && positionOf(view, status) !== null;
+}
+
+/** With `wait_replicas`, a proof outranks a guess, but does not make up for data that is older than the policy allows. */
+function preferProven(view: ClusterView, ranked: readonly LiveServer[]): readonly LiveServer[] {
+  const isProven = ({ addr }: LiveServer): boolean => doubtAbout(view, addr) === null;
+  if (ranked[0] === undefined || isProven(ranked[0])) return ranked;
+  const proven = ranked
+    .filter(isProven)
+    .filter((each) => each === view.primary || shortfallOf(view, each) === null);
+  return proven.length > 0 ? proven : ranked;
+}
+
+/** Best first: by data, and then by fitness. A damaged replica follows all intact datasets that are recent enough. */
 export function rankCandidates(view: ClusterView, servers: readonly LiveServer[]): readonly LiveServer[] {
   const ranked: LiveServer[] = [];
   const byFitness = fitnessOrder(view);
   let rest = servers.map((server) => ({ ...datasetOf(view, server), server }));
   while (rest.length > 0) {
-    const newest = newestOf(rest);
+    const sound = rest.filter(({ server, standing }) => !isDamaged(view, server) && standing !== "unknown");
+    const hasDamaged = rest.some(({ server }) => isDamaged(view, server));
+    const newest = newestOf(hasDamaged && sound.length > 0 ? sound : rest);
     ranked.push(...newest.map(({ server }) => server).toSorted(byFitness));
     rest = rest.filter((each) => !newest.includes(each));
   }
   return ranked;
 }
 
-export function datasetOf(view: ClusterView, server: LiveServer): Dataset {
-  const { evidence, primary } = view;
-  const { addr, status } = server;
-  // Without a recorded history, offsets are still comparable, because they continue across promotions.
-  const hasOffset =
-    evidence === undefined
-      ? (status.offset > 0 || (status.hasBacklog && status.role !== "primary")) &&
-        !isFlushed(evidence, status)
-      : isProvenByLink(view, addr, status);
-  const position = positionOf(view, status) ?? (hasOffset ? status.offset : null);
-  const dataset = { position, offset: status.offset, keys: status.keys };
-  if (server !== primary) {
-    const standing = position === null ? "close" : standingOfPosition(view, server);
-    return { ...dataset, standing: staleness(view, addr, status) === null ? standing : "unknown" };
-  }
-  if (position !== null && position >= (evidence?.lastSeen?.settledOffset ?? Infinity))
-    return { ...dataset, standing: "current" };
-  // With `wait_for_primary` it stopped last, and may have deleted keys by then. Only a large shortfall shows damage.
-  const stoppedLast = view.servers
-    .filter(isLive)
-    .some((each) => each !== server && defersToPrimary(view, each));
-  const keys = status.keys * (stoppedLast && status.hasAof ? 2 : 1);
-  const isReloaded = position === null && status.hasAof && !hasFewerKeys(view, { ...status, keys });
-  // An AOF survives a crash of the process whole.
-  const isWhole = server.agent?.formerRunId === (evidence?.runId ?? "");
-  return { ...dataset, keys, standing: !isReloaded ? "unknown" : isWhole ? "current" : "close" };
+/** Replicated writes have failed on the replica, so its offset counts writes that it lacks. */
+export function isDamaged(view: ClusterView, server: LiveServer): boolean {
+  return server.status.hasFailedWrites && server !== view.primary;
 }
 
-function standingOfPosition(view: ClusterView, server: LiveServer): Dataset["standing"] {
-  const behindMs =
-    (lastWriteWallMs(view) ?? Infinity) - (view.evidence?.replicas[server.addr]?.behindSinceMs ?? -Infinity);
-  return !isKnownBehind(view, server) ? "current" : behindMs <= 2 * TIMING.secondMs ? "close" : "recent";
+export function datasetOf(view: ClusterView, server: LiveServer): Dataset {
+  const { offset, keys } = server.status;
+  const position = comparablePosition(view, server);
+  if (server !== view.primary)
+    return { position, offset, keys, standing: replicaStanding(view, server, position) };
+  const standing = primaryStanding(view, server, position);
+  const hasStoppedLast = view.servers
+    .filter(isLive)
+    .some((each) => each !== server && defersToPrimary(view, each));
+  const factor = hasStoppedLast && server.status.hasAof ? LAST_STOPPED_KEYS_FACTOR : 1;
+  return { position, offset, keys: keys * factor, standing };
+}
+
+function comparablePosition(view: ClusterView, { addr, status }: LiveServer): number | null {
+  const { evidence } = view;
+  const position = positionOf(view, status);
+  if (position !== null) return position;
+  if (evidence !== undefined) return isProvenByLink(view, addr, status) ? status.offset : null;
+  // Without a recorded history, offsets are still comparable, because they continue across promotions.
+  const hasOffset = status.offset > 0 || (status.hasBacklog && status.role !== "primary");
+  return hasOffset && !isFlushed(evidence, status) ? status.offset : null;
+}
+
+function primaryStanding(
+  view: ClusterView,
+  { status, agent }: LiveServer,
+  position: number | null,
+): Standing {
+  const { evidence } = view;
+  if (position !== null)
+    return isAtLeast(position, evidence?.lastSeen?.settledOffset) ? "current" : "unknown";
+  if (!hasWholeAof(view, status)) return "unknown";
+  // An AOF survives a crash of the process whole, but not a power loss.
+  const hasHostKeptRunning = evidence !== undefined && agent?.formerRunId === evidence.runId;
+  return hasHostKeptRunning ? "current" : "close";
+}
+
+function replicaStanding(view: ClusterView, server: LiveServer, position: number | null): Standing {
+  if (shortfallOf(view, server) !== null) return "unknown";
+  if (position === null) return "close";
+  if (!isKnownBehind(view, server)) return "current";
+  const [lastWriteMs, behindSinceMs] = [
+    lastWriteWallMs(view),
+    view.evidence?.replicas[server.addr]?.behindSinceMs,
+  ];
+  if (lastWriteMs === null || behindSinceMs == null) return "recent";
+  return lastWriteMs - behindSinceMs <= 2 * TIMING.secondMs ? "close" : "recent";
 }
 
 /** As the primary, the server would get no traffic, or would have it against the operator's wish. */
@@ -128,32 +154,4 @@ function fitnessOrder(view: ClusterView): (left: LiveServer, right: LiveServer) 
     const difference = ours.map((value, at) => (theirs[at] ?? 0) - value).find((each) => each !== 0);
     return difference ?? compareText(left.addr, right.addr);
   };
-}
-
-/**
- * Whether the succession waits for a server that cannot show its data. It gets `down_after`, because it may be the only
- * one that has confirmed the last writes. A record that it was behind is no proof: it may have caught up since.
- */
-export function isAwaited(view: ClusterView, server: ServerView): boolean {
-  const { primary, policy, nowMs } = view;
-  const { status, failure } = server;
-  if (server === primary || server.isForeign || failure?.kind === "duplicate") return false;
-  if (status?.isLoading === true) return nowMs - (primary?.writableMs ?? -Infinity) < policy.downAfterMs;
-  if (status !== null) return awaitsWitness(view, server);
-  const limit = positionLimitOf(view, server);
-  const isOvertaken = view.servers
-    .filter(isLive)
-    .some((each) => (positionOf(view, each.status) ?? -1) >= limit);
-  return !isOvertaken && nowMs - Math.min(server.respondedMs, server.probedMs) < policy.downAfterMs;
-}
-
-/** The highest position that a missing server can have. */
-function positionLimitOf({ evidence }: ClusterView, { addr, failure, attempts }: ServerView): number {
-  const entry = evidence?.replicas[addr];
-  // A missing entry is no proof, because an attach may be recorded only afterwards.
-  if (entry === undefined)
-    return attempts.isLeftBehind === true ? (evidence?.history[1]?.endOffset ?? -1) : Infinity;
-  // It had exited before the primary's last known write.
-  const hadExited = failure?.kind === "refused" && entry.behindSinceMs !== null;
-  return hadExited ? (evidence?.lastSeen?.offset ?? Infinity) : Infinity;
 }

@@ -7,7 +7,7 @@ import { remembers } from "../../safety/confirmed.js";
 import type { Proof, Unproven } from "../../safety/confirmed.js";
 import { positionIn } from "../../safety/history.js";
 import type { ConfirmedWrites } from "../../../../coordinator/state/failover/model.js";
-import { hasFewerKeys } from "../plan/candidates.js";
+import { hasWholeAof } from "../plan/candidates.js";
 import { confirmationFacts } from "../datasets/confirmed-writes.js";
 import { hasProcessExited, hasRestarted } from "../plan/primary-health.js";
 import { isLive, serverAt } from "../view.js";
@@ -117,7 +117,7 @@ function describeHolder(view: ClusterView, addr: string): string {
 function describeRisk(view: ClusterView, server: LiveServer): string {
   const { evidence, wallMs, primary } = view;
   const { addr, status } = server;
-  const isReloaded = status.hasAof && status.keys > 0 && !hasFewerKeys(view, status);
+  const isReloaded = status.keys > 0 && hasWholeAof(view, status);
   // A durable AOF is in doubt only if it is not the one that the primary wrote.
   if (
     server === primary &&

@@ -53,7 +53,7 @@ quickScenario(
 );
 
 quickScenario(
-  "after all servers restart, a dataset with writes of its own leaves the choice to the operator",
+  "after all servers restart, the newest dataset wins although it has writes of its own",
   async () => {
     const { world, servers, startCoordinators } = await startResumed();
     servers[0].saveRdb();
@@ -71,8 +71,11 @@ quickScenario(
     startCoordinators();
     await world.run(20_000);
 
-    assert.ok(!servers.some((each) => each.takesWrites));
-    assert.match(world.problems.join(), /with less data than/);
+    assert.deepEqual(
+      servers.map((each) => each.takesWrites),
+      [false, false, true],
+    );
+    assert.deepEqual(world.problems, []);
   },
 );
 

@@ -1,0 +1,132 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { CONFIG_DEFAULTS } from "../../../../common/config/defaults.js";
+import {
+  EMPTY,
+  FROM_AOF,
+  exited,
+  fenced,
+  fromRdb,
+  planned,
+  recorded,
+} from "../../../../test/support/failover-plans.js";
+import { NOW_MS, aServer, aView, someEvidence } from "../../../../test/support/failover-views.js";
+import { plan } from "./plan.js";
+
+/** The coordinators lost power too, so they have not seen the primary's end. */
+const UNSEEN = { evidence: someEvidence({ lastSeen: undefined }) };
+
+const DOUBTFUL = [
+  ["restarted from an RDB file of unknown age", fromRdb(500), UNSEEN],
+  ["restarted with far fewer keys", { ...FROM_AOF, keys: 60 }, {}],
+  ["restarted just before the primary was lost", FROM_AOF, recorded({ behindSinceMs: 1 })],
+  ["has just begun a full sync", FROM_AOF, recorded({ exclusion: "syncing" })],
+  ["was not attached yet", { replicationId: "old" }, { evidence: someEvidence({ replicas: {} }) }],
+];
+
+for (const [what, status, changes] of DOUBTFUL)
+  test(`a replica that ${what} is promoted after 30 s, or after wait_for_primary`, () => {
+    const replica = fenced("b:1", { ...status, uptimeMs: 600_000 });
+    const after = (lostMs, policy = {}) =>
+      planned([exited(lostMs), replica], { ...changes, policy: { ...CONFIG_DEFAULTS.failover, ...policy } });
+
+    assert.match(after(29_000), /waits for the primary until .* then promotes b:1/);
+    assert.equal(after(30_000), "begin b:1");
+    assert.equal(after(30_000, { busyTimeoutMs: 600_000 }), "begin b:1");
+    assert.match(after(119_000, { waitForPrimaryMs: 120_000 }), /waits for the primary/);
+    assert.equal(after(120_000, { waitForPrimaryMs: 120_000 }), "begin b:1");
+  });
+
+test("the record of a promotion after the wait says what may be lost, and where it is", () => {
+  const { choice } = plan(aView([exited(30_000), fenced("b:1", fromRdb(500))], UNSEEN));
+
+  assert.match(choice.reason, /b:1 restarted, and may have lost data\. Newer writes may remain on a:1/);
+});
+
+test("after a long power cut, the first host to return waits for the others", () => {
+  const after = (uptimeMs) =>
+    planned([exited(3_600_000), fenced("b:1", { ...fromRdb(500), uptimeMs })], UNSEEN);
+
+  assert.match(after(5_000), /waits for the primary/);
+  assert.equal(after(30_000), "begin b:1");
+});
+
+test("a primary with an old snapshot waits 30 s for a replica that was in sync, and not for an outdated one", () => {
+  const after = (watchedAgoMs, changes = {}) =>
+    planned(
+      [{ ...fenced("a:1", fromRdb(400)), watchedMs: NOW_MS - watchedAgoMs }, aServer("b:1", null)],
+      changes,
+    );
+
+  assert.match(after(29_000), /waits for b:1 until/);
+  assert.equal(after(30_000), "begin a:1");
+  assert.equal(after(0, { evidence: someEvidence({ outdated: ["b:1"] }) }), "begin a:1");
+});
+
+test("a primary that loads for long is replaced by a replica that lacks its last writes", () => {
+  const after = (lostMs) =>
+    planned([
+      { ...fenced("a:1", { ...FROM_AOF, isLoading: true }), writableMs: NOW_MS - lostMs },
+      fenced("b:1", { offset: 800 }),
+    ]);
+
+  assert.match(after(9_000), /waits for the primary until/);
+  assert.equal(after(30_000), "begin b:1");
+});
+
+test("an AOF whose keys were deleted is no loss, even if none is left", () => {
+  for (const status of [{ keys: 10 }, { keys: 0, aofBytes: 100_000 }])
+    assert.equal(
+      planned([fenced("a:1", { ...FROM_AOF, ...status }), aServer("b:1", null)], UNSEEN),
+      "begin a:1",
+    );
+});
+
+test("an empty primary waits for an operator while a replica is missing, unless the cluster is a cache", () => {
+  const servers = [{ ...fenced("a:1", EMPTY), watchedMs: 0 }, aServer("b:1", null)];
+
+  assert.match(planned(servers), /b:1 still holds/);
+  assert.equal(
+    planned(servers, { policy: { ...CONFIG_DEFAULTS.failover, acceptDataLoss: true } }),
+    "begin a:1",
+  );
+});
+
+test("replica-priority 0 holds for a cache too", () => {
+  const policy = { ...CONFIG_DEFAULTS.failover, acceptDataLoss: true };
+
+  assert.match(
+    planned([exited(3_600_000), fenced("b:1", { priority: 0 })], { policy }),
+    /no replica is eligible/,
+  );
+});
+
+test("a replica whose link to the leader keeps flapping delays a failover by at most 30 s", () => {
+  const flapping = aServer("b:1", null, { probedMs: NOW_MS - 100, respondedMs: NOW_MS - 100 });
+
+  assert.equal(planned([exited(29_000), flapping, aServer("c:1", {})]), "probeAgain");
+  assert.equal(planned([exited(30_000), flapping, aServer("c:1", {})]), "begin c:1");
+});
+
+test("a new leader waits for a replica whose reports had not reached it before its election", () => {
+  const unheard = aServer("b:1", null, { probedMs: NOW_MS - 100, respondedMs: NOW_MS - 60_000 });
+
+  assert.equal(planned([exited(2_000), unheard, aServer("c:1", {})]), "probeAgain");
+});
+
+test("a damaged replica loses to an intact one, but not to one that is too old", () => {
+  const damaged = aServer("b:1", { hasFailedWrites: true, offset: 1_050, priority: 1 });
+  const request = { kind: "promote", addr: "c:1", isForced: false };
+
+  assert.equal(planned([exited(), damaged, aServer("c:1", {})]), "begin c:1");
+  assert.equal(planned([exited(), damaged, aServer("c:1", {})], { request }), "begin c:1");
+  assert.equal(planned([exited(), damaged, aServer("c:1", EMPTY)]), "begin b:1");
+});
+
+test("a former primary is backed up before it copies a damaged successor, although their offsets are equal", () => {
+  const beside = (hasFailedWrites) =>
+    planned([aServer("a:1", { role: "primary", hasFailedWrites }), fenced("x:1", {})]);
+
+  assert.deepEqual([beside(false), beside(true)], ["attach x:1", "backUp x:1"]);
+});

@@ -1,0 +1,42 @@
+/** Switches over from a primary that works, but should not stay. Pure. */
+import { TIMING } from "../../../../common/model/redis/failover-timing.js";
+import { BY_AUTO_FAILOVER } from "../../../../common/model/redis/failover.js";
+import { eligibleReplicas } from "./candidates.js";
+import { planSwitchover } from "./plan-promotion.js";
+import { hasFreshReport } from "./primary-health.js";
+import { isDamaged, isDoubtful, isUnwanted, rankCandidates } from "./succession.js";
+import type { ClusterView, FailoverAction, LiveServer, PrimaryChoice } from "../view.js";
+import { isFenceable } from "../writer-facts.js";
+
+type Relief = Pick<PrimaryChoice, "reason" | "isForStall"> & {
+  readonly accepts: (replica: LiveServer) => boolean;
+};
+
+/** Null if the primary stays. */
+export function planRelief(view: ClusterView, primary: LiveServer): FailoverAction | null {
+  const relief = view.mode === "auto" ? reliefOf(view, primary) : null;
+  if (relief === null) return null;
+  const { accepts, ...cause } = relief;
+  const best = rankCandidates(view, eligibleReplicas(view))
+    .filter(({ status, attempts }) => status.isLinkUp && attempts.switchoverAtMs <= view.nowMs)
+    .filter(({ status }) => status.replicationId === primary.status.replicationId)
+    .find(accepts);
+  return best === undefined
+    ? null
+    : planSwitchover(view, primary.addr, { addr: best.addr, by: BY_AUTO_FAILOVER, ...cause });
+}
+
+function reliefOf(view: ClusterView, primary: LiveServer): Relief | null {
+  const { addr, isRejectingWrites, node } = primary;
+  const isSound = (replica: LiveServer): boolean =>
+    !isUnwanted(replica) && !isDoubtful(view, replica) && !isDamaged(view, replica);
+  if (isRejectingWrites && node.overlay === null && view.wallMs >= view.cooldownUntilMs)
+    return {
+      reason: `${addr} rejected writes because it cannot save its data`,
+      isForStall: true,
+      accepts: () => true,
+    };
+  if (view.record?.isInterim === true)
+    return { reason: `${addr} was promoted only because it had the newest data`, accepts: isSound };
+  return null;
+}
