@@ -57,6 +57,8 @@ export type ServerStatus = {
   readonly hasFailedWrites: boolean;
   /** `replica-priority`: the lowest number is promoted first, and 0 is never promoted automatically. */
   readonly priority: number;
+  /** `min-replicas-to-write` is in effect. */
+  readonly hasMinReplicas: boolean;
   /** True for a replica with `replica-read-only no`. */
   readonly isWritableReplica: boolean;
 };
@@ -130,6 +132,7 @@ export function statusFrom(fields: InfoLookup, keys: number): ServerStatus {
     ),
     hasFailedWrites: (numberOf(fields, "unexpected_error_replies") ?? 0) > 0,
     priority: numberOf(fields, "slave_priority") ?? PRIORITY_DEFAULT,
+    hasMinReplicas: fields.has("min_slaves_good_slaves"),
     isWritableReplica: fields.get("slave_read_only") === "0",
   };
 }

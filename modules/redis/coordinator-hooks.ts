@@ -32,6 +32,7 @@ export function coordinatorRedisHooks(core: CoordinatorCore, closers: Closers): 
   const sentinel = sentinelCoordinatorHooks(core, closers);
   const fleet = new RedisFleet(core.fleet);
   const shared = {
+    coordinators: coordinatorProber(core),
     coordinatorId: config.id,
     replica,
     log,
@@ -53,7 +54,6 @@ export function coordinatorRedisHooks(core: CoordinatorCore, closers: Closers): 
     ...shared,
     fleet: core.fleet,
     failovers,
-    coordinators: coordinatorProber(core),
     isLate: core.modules.isOpen,
     logger: logger.child("readiness"),
   });

@@ -164,6 +164,7 @@ function takeOver(t: TestContext, replica: FailoverOptions["replica"]): Failover
   const failovers = new FailoverManager({
     replica,
     clock: systemClock,
+    coordinators: { members: () => [], probe: () => assert.fail("there is no other coordinator") },
     checkNow: () => undefined,
     saveDataset: () => assert.fail("no dataset has diverged"),
     fleet: { lease: () => undefined, listen: () => () => undefined },

@@ -8,6 +8,7 @@ import { scenarios } from "../simulation/failover/scenario.js";
 import "../simulation/failover/scenarios/fencing.js";
 import "../simulation/failover/scenarios/hints.js";
 import "../simulation/failover/scenarios/availability.js";
+import "../simulation/failover/scenarios/unattended.js";
 import "../simulation/failover/scenarios/regressions.js";
 import "../simulation/failover/scenarios/observation.js";
 import "../simulation/failover/scenarios/rest.js";

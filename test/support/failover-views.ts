@@ -38,6 +38,7 @@ export function aStatus(changes: Partial<ServerStatus> = {}): ServerStatus {
     hasFailedToPersist: false,
     hasFailedWrites: false,
     priority: 100,
+    hasMinReplicas: false,
     isWritableReplica: false,
     ...changes,
   };

@@ -29,7 +29,7 @@ export type RedisSocket = Pick<
   RedisConnection,
   "isOpen" | "isEnded" | "password" | "open" | "send" | "destroy" | "abort"
 > &
-  Partial<Pick<RedisConnection, "isConnected" | "peer" | "remoteIp" | "together">>;
+  Partial<Pick<RedisConnection, "isConnected" | "isClosedByServer" | "peer" | "remoteIp" | "together">>;
 
 /** Identifies our connections in CLIENT LIST. */
 export const CLIENT_NAME = "clusterduck-check";
@@ -70,6 +70,8 @@ export class RedisConnection {
   /** Whether the server is on this host. Null until its kernel accepts the connection, which precedes TLS. */
   peer: "local" | "remote" | null = null;
   remoteIp: string | undefined;
+  /** The connection was closed by the other side, and not reset. */
+  isClosedByServer = false;
   #isBrief = false;
 
   /**
@@ -205,7 +207,10 @@ export class RedisConnection {
       this.remoteIp = remoteAddress;
       this.peer = localAddress === remoteAddress || remoteAddress?.startsWith("127.") ? "local" : "remote";
     });
-    socket.on("end", () => socket.destroy());
+    socket.on("end", () => {
+      this.isClosedByServer = true;
+      socket.destroy();
+    });
     return new Promise((resolve, reject) => {
       socket.once(tls === undefined ? "connect" : "secureConnect", () => {
         cancelDeadline?.();

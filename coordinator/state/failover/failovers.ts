@@ -69,7 +69,23 @@ export function beginFailover(
     : {};
   const cause = isForStall === true && allows(state, "leaseTerms") ? { isForStall } : {};
   const interim = isInterim === true && allows(state, "safetyCore") ? { isInterim } : {};
-  const record = { id, cluster, from, to, by, beganAtMs: atMs, end: null, ...details, ...cause, ...interim };
+  const isOverridden =
+    isInterim === true && state.nodes.get(nodeKey({ cluster, addr: to }))?.overlay !== null;
+  const routing =
+    isOverridden && allows(state, "unattendedFailover") ? { ignoresOverride: true as const } : {};
+  const record = {
+    id,
+    cluster,
+    from,
+    to,
+    by,
+    beganAtMs: atMs,
+    end: null,
+    ...details,
+    ...cause,
+    ...interim,
+    ...routing,
+  };
   state.failovers.set(id, record);
   trimHistory(state);
   reportBegin(context, record);

@@ -23,6 +23,8 @@ export type FailoverRecord = {
   readonly isForStall?: true;
   /** `to` was chosen only because it had the newest data, and hands over as soon as another server has them too. */
   readonly isInterim?: true;
+  /** `to` was out of service, and gets the writes nevertheless, because no other server can take them. */
+  readonly ignoresOverride?: true;
   /** The timeline for operators. Absent in older records, and until the leader records it. */
   readonly steps?: readonly FailoverStep[];
   /** Bytes of the old primary's replication stream that never reached the new one. Absent if unknown. */
@@ -127,6 +129,8 @@ export type ReplicationEvidence = {
   readonly replicas: Readonly<Record<string, ReplicaEvidence>>;
   /** The servers that have been out of sync for longer than `max_disconnect`. Absent if there are none. */
   readonly outdated?: readonly string[];
+  /** The primary accepts writes only while `count` nodes have acknowledged within `maxLagMs` (`min-replicas-to-write`). */
+  readonly minReplicas?: { readonly count: number; readonly maxLagMs: number };
   /** Present with `wait_replicas`. */
   readonly roster?: Roster;
   /** The last observation of a primary that does not respond. Absent while it responds, or if no leader saw it fail. */

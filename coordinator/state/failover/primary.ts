@@ -49,7 +49,8 @@ export function currentPrimary(
     // Health checks that predate the promotion describe a replica, perhaps a fenced one. Clients do not wait for newer ones.
     const isRunning = record?.end.run !== undefined || heldStateOf(committed) !== "down";
     const isJustPromoted = isRunning && committed.cutIndex < (record?.end.index ?? 0);
-    const isServing = isJustPromoted ? committed.overlay === null : servesAsPrimary(committed);
+    const routed = record?.ignoresOverride === true ? { ...committed, overlay: null } : committed;
+    const isServing = isJustPromoted ? routed.overlay === null : servesAsPrimary(routed);
     if (isServing || clusterConfig(state, cluster)?.failover === "auto")
       return { node: committed, isServing };
   }

@@ -108,7 +108,9 @@ export function placeOfOverlay({ kind }: Overlay): Placement {
 function fixedPlaceOf(node: NodeRecord, inputs: RotationInputs): Placement | null {
   const { state } = inputs;
   if (node.isStopped === true) return placeOfStopped(node);
-  if (node.overlay !== null) return placeOfOverlay(node.overlay);
+  const isLastResort =
+    node === inputs.primary && primaryRecord(state, node.cluster)?.ignoresOverride === true;
+  if (node.overlay !== null && !isLastResort) return placeOfOverlay(node.overlay);
   if (node.standby !== "" || isRivalPrimary(node, inputs)) return { place: "out", rule: "standby" };
   const isRanked = allows(state, "rankedRotation");
   const isHealthy = heldStateOf(node) === "healthy";

@@ -64,6 +64,8 @@ export class RedisDriver {
   /** ACLs written for Sentinel allow only SLAVEOF, so the driver switches to it if REPLICAOF is denied. */
   #roleCommand: "REPLICAOF" | "SLAVEOF" = "REPLICAOF";
   #isClosed = false;
+  /** The connection that delivered the last status. */
+  #lastServed: RedisSocket | null = null;
   /** Continues the last status of the current connection. */
   #sampler: Sampler | null = null;
   /** The logins in flight, by their credentials. */
@@ -83,6 +85,7 @@ export class RedisDriver {
   /** The status, and all fields of INFO. */
   async inspect(): Promise<{ readonly status: ServerStatus; readonly fields: InfoFields }> {
     const fields = await this.#info(RECONNECTS_MAX, false);
+    this.#lastServed = this.#connection;
     const reported = parseStatus(fields);
     const status = this.#withNames(reported);
     this.#sampler = Sampler.after(fields, status, reported.source);
@@ -130,6 +133,11 @@ export class RedisDriver {
   /** Whether the server has required a password of the newest connection. */
   get isAuthenticated(): boolean {
     return this.#connection?.password !== undefined;
+  }
+
+  /** Whether the server has closed the connection of the last status, as it does when it exits. */
+  get isClosedByServer(): boolean {
+    return this.#lastServed?.isClosedByServer === true;
   }
 
   get remoteIp(): string | undefined {
@@ -352,6 +360,12 @@ export class RedisDriver {
     } catch {
       return false;
     }
+  }
+
+  /** Stops a script or function that has not written. Resolves to whether it did. */
+  async stopScript(): Promise<boolean> {
+    const replies = await Promise.allSettled(["SCRIPT", "FUNCTION"].map((name) => this.#send(name, "KILL")));
+    return replies.some(({ status }) => status === "fulfilled");
   }
 
   /** Closes the connection. The next status opens a new one, and resolves the address again. */

@@ -29,6 +29,7 @@ export type ReplicationObservation = {
   readonly replicas: readonly Pick<ServerView, "addr" | "status">[];
   /** The primary has kept responding while its agent was silent. */
   readonly isAgentAbsent?: boolean;
+  readonly minReplicas?: ReplicationEvidence["minReplicas"];
   readonly syncsEveryWrite?: boolean | undefined;
   readonly policy: FailoverPolicy;
   readonly nowMs: number;
@@ -86,6 +87,7 @@ export class EvidenceTracker {
       ...lineage,
       replicas: known,
       ...(outdated.length > 0 && { outdated }),
+      ...(observation.minReplicas && { minReplicas: observation.minReplicas }),
       ...(observation.isAgentAbsent === true && {
         agentAbsentAtMs: before?.agentAbsentAtMs ?? Math.round(wallMs),
       }),

@@ -90,6 +90,8 @@ export class Executor {
         });
       case "detach":
         return this.#runWithBackoff(view, action.addr, ({ addr }) => observer.driverOf(addr).detach());
+      case "stopScript":
+        return this.#stopScript(view, action.addr);
       case "expireLeases":
         return this.#expireLeases(view, action);
       case "begin":
@@ -121,6 +123,15 @@ export class Executor {
       default:
         return assertNever(action);
     }
+  }
+
+  async #stopScript(view: ClusterView, addr: string): Promise<void> {
+    const { observer, logger, clock, signal } = this.#options;
+    observer.noteAttempt(addr, { scriptStoppedMs: view.nowMs });
+    if (!(await observer.driverOf(addr).stopScript())) return;
+    logger.warn("failover.script_stopped", { cluster: view.name, addr });
+    // Redis replies before the script has ended.
+    await clock.sleep(TIMING.retryMs, signal);
   }
 
   /** Checks `masterauth` on the replicas and the primary concurrently, so that they share one login to the primary. */

@@ -1,6 +1,5 @@
 /** Builds the `ClusterView` of one cluster from the committed state, the agents' reports and the leader's probes. */
 import { isDeepStrictEqual } from "node:util";
-import type { Clock } from "../../../common/async/clock.js";
 import { plansFailover } from "../../../common/config/cluster-types.js";
 import type { CheckConfig } from "../../../common/config/checks/index.js";
 import { nodeKey } from "../../../common/model/node.js";
@@ -17,35 +16,27 @@ import type { NodeRecord } from "../../../coordinator/state/model.js";
 import { failoverPolicyOf, lastChange, primaryRecord } from "../../../coordinator/state/failover/primary.js";
 import { ipRoutesOf } from "../../../coordinator/state/failover/routes.js";
 import { clusterConfig, clusterNodes } from "../../../coordinator/state/state.js";
-import { isFreshAt } from "./leases/agent-reports.js";
 import type { AgentReport } from "./leases/agent-reports.js";
 import { isOutOfService } from "./switchover/drained-primaries.js";
 import { EvidenceTracker } from "./evidence.js";
 import type { Sampled } from "./evidence.js";
 import { identityFailure, unguardedIdentityFailure, withoutDuplicates } from "./identity.js";
+import { IsolationWatch } from "./isolation.js";
+import type { IsolationOptions } from "./isolation.js";
+import { MinReplicasReader } from "./min-replicas.js";
 import { nextTerms } from "./leases/lease-terms.js";
 import type { Leases } from "./leases/leases.js";
-import { hasCurrentId } from "./datasets/lineage.js";
 import { isServing } from "./plan/primary-health.js";
 import { Probe } from "./probe.js";
-import { cooldownUntilMs, formerPrimary, mayPredateRestore, recordsOf } from "./records.js";
+import { cooldownUntilMs, formerPrimary, mayPredateRestore, recordElsewhere, recordsOf } from "./records.js";
 import { RosterTracker } from "./leases/roster-tracker.js";
-import type {
-  AgentView,
-  ServerAttempts,
-  ClusterView,
-  OperatorRequest,
-  ProbeFailure,
-  ServerView,
-} from "./view.js";
+import { lastSightingMs, withSightings } from "./sightings.js";
+import type { ServerAttempts, ClusterView, OperatorRequest, ProbeFailure, ServerView } from "./view.js";
 
-export type ObserverOptions = {
-  readonly cluster: string;
+export type ObserverOptions = IsolationOptions & {
   readonly replica: Pick<Replica, "state">;
   readonly leases: Leases;
-  readonly clock: Clock;
   readonly connect?: ConnectRedis | undefined;
-  readonly onChange: () => void;
 };
 
 const NO_ATTEMPTS: ServerAttempts = {
@@ -73,6 +64,10 @@ type TrackedServer = {
 export class ClusterObserver {
   readonly #options: ObserverOptions;
   readonly #servers = new Map<string, TrackedServer>();
+  readonly #isolation: IsolationWatch;
+  readonly #minReplicas = new MinReplicasReader();
+  /** Probes `ClusterView.outsider`. */
+  #outsider: Probe | null = null;
   #checks: readonly CheckConfig[] = [];
   #tracker: EvidenceTracker | null = null;
   #roster = new RosterTracker();
@@ -81,6 +76,7 @@ export class ClusterObserver {
 
   constructor(options: ObserverOptions) {
     this.#options = options;
+    this.#isolation = new IsolationWatch(options);
   }
 
   /** Probes all servers concurrently. @param deferredMs For how long the cycle has waited for its turn. */
@@ -95,6 +91,7 @@ export class ClusterObserver {
       Promise.all(
         [...this.#servers].map(([addr, server]) => server.probe.refresh(isSuspect(addr, server), waitedMs)),
       );
+    await this.#outsider?.refresh(false);
     if ((await probeAll(deferredMs)).includes(true)) await probeAll(0);
     if (failoverPolicyOf(this.#options.replica.state, cluster).waitReplicas !== undefined)
       for (const { probe } of this.#servers.values()) probe.readFsyncPolicy();
@@ -114,10 +111,9 @@ export class ClusterObserver {
     }
     const probed = clusterNodes(state, cluster).flatMap((node) => this.#serverView(node, aborted) ?? []);
     const servers = withoutDuplicates(probed, [record?.to, inProgress?.to]).map((server) =>
-      server.addr === record?.to
-        ? withSightings(server, probed, this.#tracker?.evidence, clock.monotonicMs())
-        : server,
+      server.addr === record?.to ? this.#primaryView(server, probed) : server,
     );
+    const elsewhere = recordElsewhere(state, cluster);
     const mode = clusterConfig(state, cluster)?.failover ?? "manual";
     const wallMs = clock.wallMs();
     const policy = failoverPolicyOf(state, cluster);
@@ -136,7 +132,10 @@ export class ClusterObserver {
       primary,
       retired,
       record,
-      expiredRunId: record === undefined ? lastChange(state, cluster)?.replication?.runId : undefined,
+      expiredRunId:
+        record === undefined ? (lastChange(state, cluster) ?? elsewhere)?.replication?.runId : undefined,
+      outsider:
+        elsewhere && this.#mayOutsiderWork() ? { addr: elsewhere.to, cluster: elsewhere.cluster } : undefined,
       mayBeRestored: record !== undefined && mayPredateRestore(state, record),
       formerPrimary: formerPrimary(records),
       inProgress,
@@ -211,6 +210,29 @@ export class ClusterObserver {
   disconnect(): void {
     for (const { probe } of this.#servers.values()) probe.driver.close();
     this.#servers.clear();
+    this.#outsider?.driver.close();
+    this.#outsider = null;
+  }
+
+  #primaryView(server: ServerView, servers: readonly ServerView[]): ServerView {
+    const { cluster, replica, clock } = this.#options;
+    const evidence = this.#tracker?.evidence;
+    const primary = withSightings(server, servers, evidence, clock.monotonicMs());
+    if (clusterConfig(replica.state, cluster)?.failover !== "auto") return primary;
+    const seenMs = lastSightingMs(
+      server.addr,
+      { servers, evidence },
+      { dateOf: ({ reportedMs }) => reportedMs, countsWrites: true },
+    );
+    return this.#isolation.apply(primary, seenMs, { servers, evidence });
+  }
+
+  #mayOutsiderWork(): boolean {
+    if (this.#outsider === null) return false;
+    const { status, failure, probedMs } = this.#outsider.result;
+    if (status !== null) return status.role === "primary";
+    if (failure?.kind !== "silent") return failure?.kind !== "refused";
+    return this.#options.clock.monotonicMs() - probedMs < TIMING.dataWaitMs;
   }
 
   #hasSameBasis(): boolean {
@@ -238,6 +260,7 @@ export class ClusterObserver {
         syncsEveryWrite,
         replicas,
         isAgentAbsent,
+        minReplicas: this.#minReplicas.observe(view, primary, tracked.probe.driver),
         policy,
         nowMs,
         wallMs,
@@ -278,6 +301,7 @@ export class ClusterObserver {
       ...result,
       syncsEveryWrite: server.probe.syncsEveryWrite,
       fsyncAskedMs: server.probe.fsyncAskedMs,
+      isClosedByServer: server.probe.driver.isClosedByServer,
       addr: node.addr,
       node,
       respondedMs:
@@ -355,7 +379,7 @@ export class ClusterObserver {
   }
 
   #syncServers(): void {
-    const { cluster, replica, clock, connect, onChange } = this.#options;
+    const { cluster, replica, clock } = this.#options;
     const checks = clusterConfig(replica.state, cluster)?.checks ?? [];
     if (checks !== this.#checks && !isDeepStrictEqual(checks, this.#checks)) this.disconnect();
     this.#checks = checks;
@@ -365,17 +389,16 @@ export class ClusterObserver {
       probe.driver.close();
       this.#servers.delete(addr);
     }
+    const outsider = [recordElsewhere(replica.state, cluster)?.to].find(
+      (addr) => !addrs.includes(addr ?? ""),
+    );
+    if (outsider !== this.#outsider?.driver.addr) {
+      this.#outsider?.driver.close();
+      this.#outsider = outsider === undefined ? null : this.#probeOf(outsider, () => null);
+    }
     for (const addr of addrs.filter((each) => !this.#servers.has(each))) {
-      const driver = new RedisDriver({
-        addr,
-        checks,
-        clock,
-        connect,
-        timeoutMs: TIMING.commandMs,
-        routes: () => this.#routes(),
-      });
       this.#servers.set(addr, {
-        probe: new Probe(driver, clock, onChange, (status) => this.#identify(addr, status)),
+        probe: this.#probeOf(addr, (status) => this.#identify(addr, status)),
         attempts: NO_ATTEMPTS,
         writableMs: null,
         absentReportMs: null,
@@ -383,6 +406,20 @@ export class ClusterObserver {
         watchedMs: clock.monotonicMs(),
       });
     }
+  }
+
+  #probeOf(addr: string, identify: (status: ServerStatus) => ProbeFailure | null): Probe {
+    const { clock, connect, onChange } = this.#options;
+    const routes = (): Readonly<Record<string, string>> => this.#routes();
+    const driver = new RedisDriver({
+      addr,
+      checks: this.#checks,
+      clock,
+      connect,
+      timeoutMs: TIMING.commandMs,
+      routes,
+    });
+    return new Probe(driver, clock, onChange, identify);
   }
 }
 
@@ -405,42 +442,4 @@ function confirms(report: AgentReport, probe: Probe): boolean {
   if (probe.result.status === null) return liveness?.activity === "gone";
   if (liveness?.activity !== "responsive" || liveness.silentMs === null || sample === undefined) return false;
   return probe.follow(runId, sample, sentMs - liveness.silentMs);
-}
-
-/** A primary is not silent while the agent of a replica sees its process as a primary, or a replica receives its writes. */
-function withSightings(
-  server: ServerView,
-  servers: readonly ServerView[],
-  evidence: ReplicationEvidence | undefined,
-  nowMs: number,
-): ServerView {
-  // Writes can arrive long after they were sent, so they do not overrule the primary's own agent.
-  const isWitnessed = isFreshAt(nowMs, server.agent);
-  const seenMs = (dateOf: (agent: AgentView) => number): number =>
-    Math.max(
-      ...servers.flatMap(({ agent, status, advancedMs }) => [
-        agent?.upstream !== undefined && agent.upstream.runId === evidence?.runId
-          ? dateOf(agent) - agent.upstream.silentMs
-          : -Infinity,
-        !isWitnessed && status?.source === server.addr && hasCurrentId({ evidence, servers }, status)
-          ? advancedMs
-          : -Infinity,
-      ]),
-    );
-  // A report that arrives late postpones a failover, but must not make the replicas look disconnected for that long.
-  const writableMs =
-    server.writableMs === null
-      ? null
-      : Math.max(
-          server.writableMs,
-          seenMs((agent) => agent.sentMs ?? agent.reportedMs),
-        );
-  return {
-    ...server,
-    respondedMs: Math.max(
-      server.respondedMs,
-      seenMs(({ reportedMs }) => reportedMs),
-    ),
-    writableMs,
-  };
 }

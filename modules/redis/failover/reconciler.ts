@@ -39,7 +39,7 @@ export type ReconcilerOptions = Omit<
   "observer" | "journal" | "backups" | "comparisons" | "losses" | "signal"
 > &
   Pick<ClusterBackupsOptions, "saveDataset"> &
-  Pick<ObserverOptions, "cluster" | "connect"> &
+  Pick<ObserverOptions, "cluster" | "connect" | "coordinators"> &
   Pick<ObservationOptions, "listenToSentinels"> & {
     readonly handover: LeaderHandover;
     readonly pacer: CyclePacer;
@@ -87,9 +87,9 @@ export class Reconciler {
   constructor(options: ReconcilerOptions) {
     const onChange = (): void => this.wake();
     this.#options = options;
-    this.#observer = new ClusterObserver({ ...options, onChange });
-    this.#journal = new Journal(options);
     const { signal } = this.#stopping;
+    this.#observer = new ClusterObserver({ ...options, onChange, signal });
+    this.#journal = new Journal(options);
     const parts = { ...options, observer: this.#observer, journal: this.#journal };
     this.#backups = new ClusterBackups({ ...parts, onChange, signal });
     this.#comparisons = new Comparisons({ ...parts, onChange, signal });

@@ -3,6 +3,8 @@ import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import { TERM_JUMP } from "../../../coordinator/log/storage/restore-snapshot.js";
 import type { FailoverRecord } from "../../../coordinator/state/failover/model.js";
 import type { NodeRecord, StateView } from "../../../coordinator/state/model.js";
+import { primaryRecord } from "../../../coordinator/state/failover/primary.js";
+import { nodeKey } from "../../../common/model/node.js";
 import type { PrimaryRecord } from "../../../coordinator/state/failover/primary.js";
 import { clusterFailovers } from "../../../coordinator/state/failover/failover-records.js";
 
@@ -10,6 +12,22 @@ import { clusterFailovers } from "../../../coordinator/state/failover/failover-r
 export function recordsOf(state: Pick<StateView, "failovers">, cluster: string): readonly FailoverRecord[] {
   const records = [...clusterFailovers(state, cluster)];
   return records.slice(records.findLastIndex(({ isExpired }) => isExpired === true) + 1);
+}
+
+/** For a cluster without a primary: the last record of its servers in another cluster, as after a change of its name. */
+export function recordElsewhere(
+  state: Pick<StateView, "failovers" | "nodes">,
+  cluster: string,
+): PrimaryRecord | undefined {
+  if (primaryRecord(state, cluster) !== undefined) return undefined;
+  const isNode = (addr: string): boolean => state.nodes.has(nodeKey({ cluster, addr }));
+  const newest = [...state.failovers.values()].findLast(
+    (record) =>
+      record.cluster !== cluster &&
+      record.end?.isDone === true &&
+      [record.to, ...Object.keys(record.replication?.replicas ?? {})].some(isNode),
+  );
+  return newest && primaryRecord(state, newest.cluster);
 }
 
 /** The earliest time for the next automatic failover for a stall, Unix milliseconds. The same workload would stall the next primary too. */

@@ -27,8 +27,10 @@ export type ClusterView = {
   /** The `external_primary`, once another node is the primary. It is then not one of `servers`. */
   readonly retired?: ServerView | undefined;
   readonly record: PrimaryRecord | undefined;
-  /** The process that was the primary when the last record expired. */
+  /** The process that was the primary when the last record expired, or under the cluster's former name. */
   readonly expiredRunId?: string | undefined;
+  /** Before the first primary: a server that is no node, but that the nodes had as their primary in another cluster. */
+  readonly outsider?: { readonly addr: string; readonly cluster: string } | undefined;
   /** The coordinators may have been restored from a backup since `record` was last confirmed. */
   readonly mayBeRestored: boolean;
   /** The node that was the primary before the committed one. */
@@ -54,6 +56,8 @@ export type ServerView = {
   readonly failure: ProbeFailure | null;
   /** The IP address at which the server last responded to the leader. */
   readonly ip?: string | undefined;
+  /** The server has closed the connection of its last response in an orderly way, which a firewall does not. */
+  readonly isClosedByServer?: boolean;
   /** Why the last CONFIG REWRITE failed. */
   readonly rewriteError?: string | undefined;
   /** The server is a primary that rejects writes because it cannot persist them. */
@@ -62,6 +66,8 @@ export type ServerView = {
   readonly syncsEveryWrite?: boolean | undefined;
   /** When the server was last asked for `syncsEveryWrite`. */
   readonly fsyncAskedMs?: number | undefined;
+  /** For the primary: the period, up to the last attempt, in which only its own host could connect to it. */
+  readonly isolation?: { readonly sinceMs: number; readonly untilMs: number } | undefined;
   /** When this leader began to watch the server. */
   readonly watchedMs: number;
   /** When the server last responded to the leader or to any agent; at the earliest, when the leader began to watch it. */
@@ -143,6 +149,8 @@ export type ServerAttempts = {
     readonly retryAtMs: number;
   };
   readonly authenticatedMs: number;
+  /** When the leader last tried to stop a script on the server. */
+  readonly scriptStoppedMs?: number;
   /** This leader replaced the server after its exit as the primary, and has not tried to reconfigure it since. */
   readonly isLeftBehind?: boolean;
   /** When this process was last announced to stop, or to go out of service. */
@@ -216,6 +224,8 @@ export type FailoverAction =
   /** `fence` stops writes on a server with role:master. `detach` stops a replica's replication. */
   | { readonly kind: "fence"; readonly addr: string }
   | { readonly kind: "detach"; readonly addr: string }
+  /** Has no effect on a script that has written. */
+  | { readonly kind: "stopScript"; readonly addr: string }
   /** Withholds leases, so that `next` can be promoted by `untilMs`. The agents of `revoke` fence now. */
   | {
       readonly kind: "expireLeases";

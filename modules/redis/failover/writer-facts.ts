@@ -47,8 +47,24 @@ function writerOf(view: ClusterView, server: ServerView): Writer | null {
     ),
     leaseMs: view.record?.replication?.terms?.leaseMaxMs ?? null,
     marksQueries: agent?.runId !== undefined,
+    selfFenceMs: selfFenceMsOf(view, server),
     presumedDeadMs: presumedDeadAtMs(view, server),
   };
+}
+
+/** A server that the leader cannot detach may be on the primary's side of a partition. */
+function selfFenceMsOf(
+  { evidence, primary, servers, mayBeRestored }: ClusterView,
+  server: ServerView,
+): number | undefined {
+  const minReplicas = server === primary && !mayBeRestored ? evidence?.minReplicas : undefined;
+  const others = servers.filter(
+    (each) => each !== server && each.status?.isLoading !== false && each.failure?.kind !== "duplicate",
+  );
+  // Redis counts the lag in whole seconds, and checks it once per second.
+  return minReplicas !== undefined && others.length < minReplicas.count
+    ? minReplicas.maxLagMs + 2 * TIMING.secondMs
+    : undefined;
 }
 
 /** Null for a server that accepts no writes, and that only the leader could change that for. */
@@ -83,30 +99,36 @@ function witnessOf(server: LiveServer, target: ServerView | undefined): Witness 
 }
 
 /**
- * When a server that vanished together with its agent is presumed dead or fenced. Infinity if it did not.
- * A killed container and a firewall that resets connections both end the agent's stream and the replication links at one
- * moment, and behind a firewall the agent still fences. An agent that crashes at that very moment looks the same.
+ * When a server that no agent can fence is presumed dead or fenced. Infinity unless its replication links ended at the
+ * moment of one of two signs:
+ * - It closed the leader's connection itself, as in an exit.
+ * - Its agent's stream was closed or reset. A killed container and a firewall both do that, and behind a firewall the
+ *   agent still fences. An agent that crashes at that very moment looks the same.
  */
-function presumedDeadAtMs(
-  { servers, policy, evidence, nowMs, wallMs }: ClusterView,
-  server: ServerView,
-): number {
-  const { presumeDeadAfterMs = CONFIG_DEFAULTS.failover.presumeDeadAfterMs } = policy;
-  const endedMs = server.agent?.endedMs ?? null;
-  // A leader that started later has only the committed time of the last response.
-  const isWitness = server.lastRunId !== "" || Number.isFinite(server.agent?.reportedMs);
-  const lastResponseMs = isWitness
-    ? server.respondedMs
-    : nowMs - wallMs + (evidence?.lastSeen?.atMs ?? Infinity);
-  if (presumeDeadAfterMs === "off" || endedMs === null || lastResponseMs > endedMs + TIMING.absentMs / 2)
-    return Infinity;
-  const linkEnds = servers
-    .filter(isLive)
-    .filter(({ status }) => !status.isLinkUp || status.source === server.addr)
-    .map(({ status, probedMs }) => (status.isLinkUp ? nowMs : probedMs - (status.linkDownMs ?? Infinity)));
+function presumedDeadAtMs(view: ClusterView, server: ServerView): number {
+  const { presumeDeadAfterMs = CONFIG_DEFAULTS.failover.presumeDeadAfterMs, downAfterMs } = view.policy;
+  const { agent, respondedMs, probedMs } = server;
+  if (presumeDeadAfterMs === "off") return Infinity;
+  const endedWithLinks = (atMs: number): boolean =>
+    Math.abs(lastLinkEndMs(view, server) - atMs) <= TIMING.absentMs;
+  if (server.isClosedByServer === true && endedWithLinks(probedMs)) return respondedMs + downAfterMs;
+  const endedMs = agent?.endedMs ?? null;
+  if (endedMs === null || lastResponseMs(view, server) > endedMs + TIMING.absentMs / 2) return Infinity;
   // A coordinator that was stalled notices the end of the stream late, so the agent's last report dates it too.
-  const isTogether = [endedMs, server.agent?.sentMs ?? endedMs].some(
-    (atMs) => Math.abs(Math.max(...linkEnds) - atMs) <= TIMING.absentMs,
-  );
-  return isTogether ? Math.max(endedMs, server.respondedMs) + presumeDeadAfterMs : Infinity;
+  if (![endedMs, agent?.sentMs ?? endedMs].some(endedWithLinks)) return Infinity;
+  return Math.max(endedMs, respondedMs) + presumeDeadAfterMs;
+}
+
+/** A leader that started later has only the committed time. */
+function lastResponseMs({ evidence, nowMs, wallMs }: ClusterView, server: ServerView): number {
+  const isWitness = server.lastRunId !== "" || Number.isFinite(server.agent?.reportedMs);
+  return isWitness ? server.respondedMs : nowMs - wallMs + (evidence?.lastSeen?.atMs ?? Infinity);
+}
+
+function lastLinkEndMs({ servers, nowMs }: ClusterView, { addr }: ServerView): number {
+  const ends = servers
+    .filter(isLive)
+    .filter(({ status }) => !status.isLinkUp || status.source === addr)
+    .map(({ status, probedMs }) => (status.isLinkUp ? nowMs : probedMs - (status.linkDownMs ?? Infinity)));
+  return Math.max(...ends);
 }

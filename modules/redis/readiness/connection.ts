@@ -11,6 +11,9 @@ export const TIMEOUT_MS = 2_000;
 
 export type ConnectionLimits = { readonly clock: Clock; readonly signal: AbortSignal };
 
+/** The server's host did not accept the connection, which it would even for a server that is stalled or full. */
+export class UnreachableError extends ConnectionError {}
+
 export function isLoginRejection(thrown: unknown): boolean {
   if (!(thrown instanceof ReplyError)) return false;
   return denialOf(thrown) !== null || /^WRONGPASS|invalid password/.test(thrown.message);
@@ -33,6 +36,10 @@ export async function withConnection<Result>(
   try {
     await connection.open();
     return await work(connection);
+  } catch (thrown) {
+    throw thrown instanceof ConnectionError && connection.peer === null
+      ? new UnreachableError(thrown.kind, thrown.message, thrown.cause)
+      : thrown;
   } finally {
     cancel();
     signal.removeEventListener("abort", close);

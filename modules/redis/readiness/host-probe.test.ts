@@ -37,6 +37,6 @@ test("a probe distinguishes unusable files, a rejected login and a failed connec
   assert.equal(await failureWith("tls: {ca_file: /absent}"), "files");
   assert.equal(await failureWith(`tls: {cert_file: ${garbage}, key_file: ${garbage}}`), "files");
   await server.stop();
-  assert.equal(await failureWith("password: right"), "connection");
+  assert.equal(await failureWith("password: right"), "unreachable");
   assert.deepEqual(readdirSync(dataDir), ["garbage"]);
 });

@@ -12,7 +12,7 @@ import { failoverPolicyOf } from "../../../coordinator/state/failover/primary.js
 import { ipRoutesOf } from "../../../coordinator/state/failover/routes.js";
 import type { StateView } from "../../../coordinator/state/model.js";
 import { clusterConfig, clusterNodes } from "../../../coordinator/state/state.js";
-import { isLoginRejection, withConnection } from "./connection.js";
+import { UnreachableError, isLoginRejection, withConnection } from "./connection.js";
 import type { InspectOptions } from "./inspect.js";
 
 export type HostProbe = {
@@ -58,8 +58,12 @@ async function probeServer(addr: string, options: InspectOptions): Promise<Serve
     const info = await withConnection(endpoint, options, (connection) => connection.send("INFO", []));
     return { addr, runId: parseInfo(String(info)).get("run_id") ?? "", failure: "", error: "" };
   } catch (thrown) {
-    const isRemote = thrown instanceof ConnectionError || thrown instanceof ReplyError;
-    const failure = isLoginRejection(thrown) ? "login" : isRemote ? "connection" : "files";
-    return { addr, runId: "", failure, error: messageOf(thrown) };
+    return { addr, runId: "", failure: failureOf(thrown), error: messageOf(thrown) };
   }
+}
+
+function failureOf(thrown: unknown): string {
+  if (isLoginRejection(thrown)) return "login";
+  if (thrown instanceof UnreachableError) return "unreachable";
+  return thrown instanceof ConnectionError || thrown instanceof ReplyError ? "connection" : "files";
 }

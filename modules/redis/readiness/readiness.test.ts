@@ -74,7 +74,7 @@ test("a primary without fencing is reported until its agent can fence it again",
 test("a primary whose agent cannot save its lease terms is reported", async () => {
   const { clock, world, problems } = await setUp();
 
-  world.hasUnconfirmedTerms = true;
+  world.survivesLostHost = false;
   await clock.advance(8_000);
 
   assert.match(problems().join(), /has not saved which replicas are promotable/);
@@ -186,7 +186,7 @@ async function setUp() {
     /** What fails on each coordinator. */
     coordinators: { c1: "" } as Record<string, string>,
     isEligible: true,
-    hasUnconfirmedTerms: false,
+    survivesLostHost: undefined as boolean | undefined,
     isConnected: true,
     isProcessVisible: true,
     fencing: "agent" as Assessment["nodes"][number]["fencing"],
@@ -199,7 +199,7 @@ async function setUp() {
     const node = { isProcessVisible, ineligibleBecause: "first sync" };
     return {
       primary: PRIMARY,
-      hasUnconfirmedTerms: world.hasUnconfirmedTerms,
+      survivesLostHost: world.survivesLostHost,
       wouldPromote: isEligible ? REPLICA : null,
       nodes: [
         { ...node, addr: PRIMARY, isEligible: false, fencing },

@@ -96,12 +96,12 @@ function checkReplicas(
 function checkFencing(
   { addr, fencing, agent }: TopologyNode,
   { failover }: ClusterConfig,
-  { primary, hasUnconfirmedTerms }: Topology,
+  { primary, wouldPromote, survivesLostHost }: Topology,
 ): CheckFinding | [] {
-  if (fencing === "agent" && addr === primary && hasUnconfirmedTerms === true)
+  if (fencing === "agent" && addr === primary && wouldPromote !== null && survivesLostHost === false)
     return warning(
       `The agent of the primary ${AFFECTED} has not saved which replicas are promotable. If its host becomes unreachable, there is no automatic failover`,
-      "If this lasts, check that the agent's state_dir is writable and has free space",
+      "If this lasts, check that the replicas are connected, and that the agent's state_dir is writable and has free space",
     );
   if (fencing === "agent") return [];
   // An agent starts to fence once the cluster has `failover: auto` and the node has completed its first sync.
@@ -119,9 +119,13 @@ function checkFencing(
             `agent ${agent.id} cannot fence it`,
             `Check the log of agent ${agent.id}, and the ACL of its Redis user`,
           ];
+  const outlook =
+    survivesLostHost === true
+      ? "failover waits until min-replicas-to-write has stopped its writes"
+      : "there is no automatic failover";
   return warning(
     addr === primary
-      ? `No fencing for the primary ${AFFECTED}: ${cause}. If its host becomes unreachable, there is no automatic failover`
+      ? `No fencing for the primary ${AFFECTED}: ${cause}. If its host becomes unreachable, ${outlook}`
       : `No fencing for ${AFFECTED}: ${cause}. After a promotion, the new primary could not be fenced`,
     hint,
   );
@@ -138,7 +142,7 @@ function checkMinReplicas({ nodes }: Topology, { servers }: Inspection): Readine
       : "writes stop while no replica is connected";
   return checkEach("min-replicas", unset, "", () =>
     advice(
-      `min-replicas-to-write is not set on ${AFFECTED}. That setting stops writes to a partitioned primary even if its agent hangs. The cost: ${cost}`,
+      `min-replicas-to-write is not set on ${AFFECTED}. That setting stops writes to a partitioned primary, and lets it be replaced, even if its agent hangs. The cost: ${cost}`,
       `Set \`min-replicas-to-write 1\` and \`min-replicas-max-lag 2\` on every node ${SET_AND_SAVE}`,
     ),
   );

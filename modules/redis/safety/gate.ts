@@ -4,7 +4,8 @@
  * mistake there can neither create a second writer nor lose such a write. Times are on the leader's monotonic clock.
  *
  * A primary's agent stops it once its lease has expired and one watched replica has not confirmed it for as long
- * (permit.ts). The leader controls both: it withholds the lease, and it detaches the replica.
+ * (permit.ts). The leader controls both: it withholds the lease, and it detaches the replica. Without an agent, a primary
+ * that has `min-replicas-to-write` stops by itself once the leader has detached enough of its replicas.
  */
 import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import { proveConfirmed } from "./confirmed.js";
@@ -40,6 +41,8 @@ export type Writer = {
   readonly leaseMs: number | null;
   /** Its agent marks its queries, so that replicas can count them. */
   readonly marksQueries: boolean;
+  /** It rejects writes this long after `replicas` were detached, because too few other servers remain. */
+  readonly selfFenceMs?: number | undefined;
   /** When it counts as dead although it is not guarded (`presume_dead_after`). */
   readonly presumedDeadMs: number;
 };
@@ -56,7 +59,7 @@ export type Witness = {
 };
 
 /** Why a server accepts no writes. The last two are assumptions. */
-type Stopped = "exit" | "demotion" | "fence" | "leaseExpiry" | "presumption" | "operator";
+type Stopped = "exit" | "demotion" | "fence" | "leaseExpiry" | "minReplicas" | "presumption" | "operator";
 
 declare const CLEARED: unique symbol;
 
@@ -94,7 +97,8 @@ export type Blocked =
 export function clear(facts: WriterFacts, target: string, isForced = false): Clearance | Blocked {
   const writers = facts.writers.filter(({ addr }) => addr !== target);
   const verdicts = writers.map((writer) => {
-    const verdict = judgeWriter(facts, writer, target);
+    const byAgent = judgeWriter(facts, writer, target);
+    const verdict = isForced ? byAgent : withSelfFence(facts, writer, byAgent);
     const isOverruled =
       isForced && typeof verdict !== "string" && verdict.kind !== "writable" && verdict.kind !== "expiring";
     return [writer, isOverruled ? "operator" : verdict] as const;
@@ -148,6 +152,18 @@ function judgeWriter(facts: WriterFacts, writer: Writer, target: string): Stoppe
   if (withheldSinceMs !== null && nowMs >= untilMs) return isPresumed ? "presumption" : "leaseExpiry";
   const detach = witnesses.filter(({ detachedSinceMs }) => detachedSinceMs === null);
   return { kind: "expiring", writers: [writer], detach: detach.map((witness) => witness.addr), untilMs };
+}
+
+/** Where no agent stops a silent writer, Redis may do so itself. */
+function withSelfFence(facts: WriterFacts, writer: Writer, verdict: Stopped | Blocked): Stopped | Blocked {
+  const { nowMs, withheldSinceMs, replicas } = facts;
+  const lacksAgent = typeof verdict !== "string" && ["unguarded", "unwatched"].includes(verdict.kind);
+  if (!lacksAgent || writer.state !== "silent" || writer.selfFenceMs === undefined) return verdict;
+  const untilMs =
+    Math.max(...replicas.map(({ detachedSinceMs }) => detachedSinceMs ?? Infinity)) + writer.selfFenceMs;
+  if (withheldSinceMs !== null && nowMs >= untilMs) return "minReplicas";
+  const detach = replicas.filter(({ detachedSinceMs }) => detachedSinceMs === null).map(({ addr }) => addr);
+  return { kind: "expiring", writers: [writer], detach, untilMs };
 }
 
 /** The watched replicas that never confirm the writer again after the promotion: the target, or else its followers. */

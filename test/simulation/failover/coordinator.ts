@@ -18,6 +18,7 @@ import type { SimulatedProcess } from "./process.js";
 import type { SimulatedRedis } from "./redis.js";
 import { connectTcp } from "./tcp.js";
 import type { Pipe } from "./tcp.js";
+import { simulatedProber } from "./prober.js";
 import { TICK_MS } from "./tier-model.js";
 import type { MemberModel } from "./tier-model.js";
 
@@ -89,6 +90,7 @@ export class SimulatedCoordinator {
       logger,
       clock: process,
       relayLease: (leaderId, agentId, request) => this.#relayLease(process, leaderId, agentId, request),
+      coordinators: simulatedProber(this.#options, process),
       checkNow: () => this.#checkServers(process),
       saveDataset: async ({ node, filesMax, comparison }) => {
         const writesOf = (addr = "") =>

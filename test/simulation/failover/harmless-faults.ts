@@ -45,7 +45,7 @@ export const HARMLESS_FAULTS = {
     (world, { replica }) => together(freezeLeader(world), stallHost(world, replica)),
   ],
   "the primary's agent pauses": [LONG_MS, (world, { primary }) => stallAgent(world, primary)],
-  "the primary's agent restarts": [LONG_MS, (world, { primary }) => stopAgents(world, [primary])],
+  "the primary's agent restarts": [SHORT_MS, (world, { primary }) => stopAgents(world, [primary])],
   "the agents stop, and then the coordinators": [
     LONG_MS,
     (world) => inTurn(world, stopAgents(world, world.servers), () => stopCoordinators(world.coordinators)),

@@ -32,6 +32,7 @@ export class SimulatedRedisConnection implements RedisSocket {
   /** The kernel accepts a connection even while the server is stalled. */
   isConnected = false;
   isEnded = false;
+  isClosedByServer = false;
 
   /** @param listener Returns the server that has the address now. */
   constructor(
@@ -102,7 +103,11 @@ export class SimulatedRedisConnection implements RedisSocket {
       isBlocked: false,
       queue: [],
       reply: (reply) => this.#toClient(() => this.#deliverReply(reply)),
-      hangUp: () => this.#toClient(() => this.#onConnectionLost()),
+      hangUp: () =>
+        this.#toClient(() => {
+          this.isClosedByServer = !this.isEnded;
+          this.#onConnectionLost();
+        }),
       isAbandoned: () => this.isEnded,
     };
     this.#accepted = { redis, session };

@@ -98,7 +98,7 @@ function replicaFields(redis: InfoSource, primary: string): readonly string[] {
     `master_sync_in_progress:${Number(link === "sync")}`,
     `slave_repl_offset:${hasPosition ? offset : 1}`,
     ...(isUp ? [] : [`master_link_down_since_seconds:${downSeconds}`]),
-    "slave_priority:100",
+    `slave_priority:${redis.config.get("replica-priority") ?? 100}`,
     "slave_read_only:1",
   ];
 }

@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 
 import type { FailoverPolicy } from "../../../common/config/schema/modules/failover-policy.js";
+import { killPod, raiseFirewall, together } from "./host-faults.js";
+import type { EndFault } from "./host-faults.js";
 import type { SimulatedRedis } from "./redis.js";
 import { setUpReplication } from "./run.js";
 import { FailoverWorld } from "./world.js";
@@ -41,6 +43,12 @@ export async function runUntil(
     assert.ok(world.clock.monotonicMs() < limitMs, `timed out waiting for: ${String(condition)}`);
     await world.run(everyMs);
   }
+}
+
+/** A firewall resets all connections of the host. Redis and its agent then die behind it, so nothing shows the exit. */
+export function vanish(world: FailoverWorld, redis: SimulatedRedis): EndFault {
+  let revive = world.clock.after(1_000, () => (revive = killPod(world, redis)));
+  return together(raiseFirewall(world, redis, "all"), () => revive());
 }
 
 /** Partitions the server's host from the coordinators, but not from the other servers. */

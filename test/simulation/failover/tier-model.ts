@@ -157,6 +157,10 @@ export class MemberModel {
     this.electionTimeoutMs = ELECTION_MS * (1 + network.random());
   }
 
+  get memberIds(): readonly string[] {
+    return this.#tier.members.map(({ id }) => id);
+  }
+
   get state(): Replica["state"] {
     return this.#machine.view;
   }

@@ -10,7 +10,6 @@ import {
   someEvidence,
   withTerms,
 } from "../../../../test/support/failover-views.js";
-import { assess } from "../reports/assessment.js";
 import { firstTerms, nextTerms } from "./lease-terms.js";
 
 /** The terms after `before`, for a primary whose agent has stored the terms `termsId`. */
@@ -64,13 +63,11 @@ test("no replica is promotable while the agent may obey terms that the coordinat
   assert.deepEqual(firstTerms(view, "b:1", aStatus(), "id").promotable, ["c:1"]);
 });
 
-test("the checklist learns that the primary's agent has confirmed no replica", () => {
-  const servers = [aServer("a:1", { role: "primary" }), aServer("b:1", {})];
-  const isUnconfirmed = (terms) => assess(aView(servers, withTerms(terms)), "a:1").hasUnconfirmedTerms;
+test("a replica that is out of service is watched only if no other one is available", () => {
+  const primary = aServer("a:1", { role: "primary" });
+  const drained = aServer("b:1", { isLinkUp: true }, { isOutOfService: true });
+  const watchedBeside = (other) => Object.keys(nextTerms(aView([primary, drained, other]), 1).watched);
 
-  assert.deepEqual([{ promotable: [] }, {}, { promotable: [], watched: {} }].map(isUnconfirmed), [
-    true,
-    false,
-    false,
-  ]);
+  assert.deepEqual(watchedBeside(aServer("c:1", { isLinkUp: true })), ["c:1"]);
+  assert.deepEqual(watchedBeside(aServer("c:1", null)), ["b:1"]);
 });

@@ -82,12 +82,14 @@ function wantedTerms(
   isAvailable: (server: ServerView) => boolean,
 ): Pick<CommittedTerms, "leaseMs" | "watched"> {
   const known = record?.replication?.terms?.watched;
+  const others = servers.filter(({ addr }) => addr !== primary);
+  const available = others.filter((server) => isAvailable(server) && server.status?.priority !== 0);
+  // A replica that is out of service may be about to stop, so the primary depends on it only if there is no other.
+  const inService = available.filter(({ isOutOfService }) => !isOutOfService);
   // Without the failsafe the primary always needs its lease, so every node may replace it.
-  const isWatched = (server: ServerView): boolean =>
-    !hasFailsafe || (isAvailable(server) && !server.isOutOfService && server.status?.priority !== 0);
-  const watched = servers
-    .filter((server) => server.addr !== primary && isWatched(server))
-    .map(({ addr, status }) => [addr, status?.runId ?? known?.[addr] ?? ""] as const);
+  const watched = (!hasFailsafe ? others : inService.length > 0 ? inService : available).map(
+    ({ addr, status }) => [addr, status?.runId ?? known?.[addr] ?? ""] as const,
+  );
   return { leaseMs: leaseMsOf(policy), watched: Object.fromEntries(watched) };
 }
 

@@ -69,6 +69,8 @@ function decisionOf(
   action: FailoverAction,
 ): Pick<NewPrediction, "action" | "to" | "reason"> | null {
   if (action.kind === "expireLeases") return { action: "failover", to: action.next, reason: action.reason };
+  // A switchover as a precaution is no finding about the primary.
+  if (action.kind === "switchover" && action.choice.isForStall !== true) return null;
   if ((action.kind === "begin" || action.kind === "switchover") && action.choice.by === BY_AUTO_FAILOVER)
     return { action: "failover", to: action.choice.addr, reason: action.choice.reason };
   const problem = action.kind === "wait" && !isServing(view, primary) ? action.problems[0] : undefined;

@@ -1,8 +1,10 @@
 /** Chooses the first primary of a cluster. Where several nodes hold data of their own, the operator has to choose. */
+import { TIMING } from "../../../../common/model/redis/failover-timing.js";
+import { formatDuration } from "../../../../common/text/duration.js";
 import { counted } from "../../../../common/text/plural.js";
 import { holdsAllOf } from "../../safety/history.js";
 import { isLive, serverAt } from "../view.js";
-import type { LiveServer, FailoverProblem, ServerView } from "../view.js";
+import type { ClusterView, LiveServer, FailoverProblem, ServerView } from "../view.js";
 
 export type FirstPrimary =
   | { readonly kind: "chosen"; readonly addr: string; readonly reason: string }
@@ -64,6 +66,18 @@ export function chooseFirstPrimary(found: readonly ServerView[]): FirstPrimary {
       `No primary is chosen yet, because the replica ${newerReplica.addr} may hold newer data than ${candidate?.addr}`,
       chooseHint(servers),
     );
+  // Unlike the choice of a running primary, a promotion adds a writer.
+  if (candidate?.status.role === "fenced" && unavailable.length > 0) return waitingForNodes(unavailable);
+  if (
+    candidate?.status.role === "fenced" &&
+    ready.some(
+      ({ status }) =>
+        status.isLinkUp &&
+        serverAt({ servers }, status.source) === undefined &&
+        status.replicationId !== candidate.status.replicationId,
+    )
+  )
+    return withoutPrimary(ready, unavailable);
   if (candidate !== undefined)
     return {
       kind: "chosen",
@@ -87,6 +101,30 @@ export function missingServers(servers: readonly ServerView[], expected: number)
   return {
     message: `No primary is chosen yet, because only ${ready.length} of ${counted(expected, "server")} responded (bootstrap_expect), and the others may hold newer data`,
     hint: `Start the missing servers and their agents. Or continue without the writes that only they hold: duckctl nodes promote ${clusterOf(servers)} ADDR`,
+  };
+}
+
+/** Why the nodes may not be all servers of the cluster, whose running primary would be missing. Null if they should be. */
+export function incompleteView(
+  { name, servers, outsider, policy, nowMs }: ClusterView,
+  target: string,
+): FailoverProblem | null {
+  const promote = `duckctl nodes promote ${name} ${target}`;
+  if (outsider !== undefined)
+    return {
+      message: `No primary is chosen yet, because ${outsider.addr} was the primary of these servers in cluster ${outsider.cluster}, and may still accept writes`,
+      hint: `Let its agent declare it in ${name}, or run: duckctl nodes add ${name} ${outsider.addr}. Or start a separate cluster: ${promote}`,
+    };
+  const status = serverAt({ servers }, target)?.status;
+  const mayBeReplica = status?.role === "fenced" && status.keys > 0;
+  const mayGrow =
+    policy.bootstrapExpect === undefined && servers.some(({ node }) => node.declaredBy !== null);
+  const waitedMs = nowMs - Math.max(...servers.map(({ watchedMs }) => watchedMs));
+  if (!mayBeReplica || !mayGrow || waitedMs >= TIMING.dataWaitMs) return null;
+  return {
+    severity: "warning",
+    message: `${target} started fenced with data, so it becomes the primary only if no other node registers for ${formatDuration(TIMING.dataWaitMs)}`,
+    hint: `Set bootstrap_expect to the number of servers. Or choose it now: ${promote}`,
   };
 }
 

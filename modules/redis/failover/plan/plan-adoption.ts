@@ -2,7 +2,7 @@
 import { BY_ADOPTION, BY_INITIAL_PRIMARY } from "../../../../common/model/redis/failover.js";
 import { compareData } from "../../safety/datasets.js";
 import type { Dataset } from "../../safety/datasets.js";
-import { chooseFirstPrimary, missingServers } from "./bootstrap.js";
+import { chooseFirstPrimary, incompleteView, missingServers } from "./bootstrap.js";
 import { planRecord } from "./plan-promotion.js";
 import { isServing, mayBeSlow } from "./primary-health.js";
 import { waitForOperator } from "../reports/problems.js";
@@ -17,8 +17,8 @@ export function planBootstrap(view: ClusterView): FailoverAction {
     (left, right) => Number(left.isOutOfService) - Number(right.isOutOfService),
   );
   // While the last known primary is still at work, a server that restarted fenced is no rival.
-  // With `bootstrap_expect`, new coordinators recognize that primary by its data and a connected replica.
-  const isNew = view.record === undefined && view.policy.bootstrapExpect !== undefined;
+  // New coordinators recognize that primary by its data and a connected replica.
+  const isNew = view.record === undefined;
   const isStillPrimary = view.servers.some(
     ({ status }) =>
       status?.role === "primary" &&
@@ -35,6 +35,11 @@ export function planBootstrap(view: ClusterView): FailoverAction {
     view.record === undefined ? missingServers(view.servers, view.policy.bootstrapExpect ?? 0) : null;
   if (missing !== null) return wait("blocked", missing);
   if (choice.kind === "undecided") return wait("blocked", choice.problem);
+  const incomplete =
+    isFoundRunning && serverAt(view, choice.addr)?.status?.keys !== 0
+      ? null
+      : incompleteView(view, choice.addr);
+  if (incomplete !== null) return wait("blocked", incomplete);
   const { problem, retryAtMs = 0 } = serverAt(view, choice.addr)?.attempts ?? {};
   if (view.nowMs < retryAtMs) return wait("backingOff", problem);
   return planRecord(view, { addr: choice.addr, by: BY_INITIAL_PRIMARY, reason: choice.reason });

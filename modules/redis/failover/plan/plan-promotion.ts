@@ -30,7 +30,9 @@ export function planPromotion(view: ClusterView, choice: PrimaryChoice, isForced
   if (exposed !== undefined && !isResumed) return { kind: "detach", addr: exposed.addr };
   const old = view.primary?.addr ?? "";
   const isPresumed = verdict.stopped[old] === "presumption" && choice.by !== null;
-  const reason = isPresumed ? `${old} vanished together with its agent, and is presumed dead` : choice.reason;
+  const reason = isPresumed
+    ? `${old} vanished without an agent to confirm its exit, and is presumed dead`
+    : choice.reason;
   return planCommit(view, { ...choice, reason }, verdict);
 }
 
@@ -132,7 +134,10 @@ function planExpiry(
     .filter(
       ({ addr, status }) => needed.includes(addr) || writers.some((each) => each.addr === status.source),
     )
-    .filter(({ addr, status, isForeign }) => !status.isLoading && (!isForeign || addr === next));
+    .filter(
+      ({ addr, status, isForeign }) =>
+        !status.isLoading && (!isForeign || addr === next || needed.includes(addr)),
+    );
   const refusing = attached.filter(({ attempts }) => view.nowMs < attempts.retryAtMs);
   const obstacle = refusing.find(({ addr }) => untilMs === Infinity && needed.includes(addr))?.attempts;
   if (obstacle?.problem != null) return wait("backingOff", obstacle.problem, obstacle.retryAtMs);

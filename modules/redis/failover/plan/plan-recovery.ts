@@ -27,8 +27,12 @@ import type { ClusterView, FailoverAction, LiveServer, PrimaryChoice, ServerView
 type Cause = Pick<PrimaryChoice, "reason" | "isForStall">;
 
 export function planRecovery(view: ClusterView, primary: ServerView): FailoverAction {
-  // An operator has taken the primary out of service, for example to restart it.
-  if (primary.node.overlay !== null && view.record?.isInterim !== true && primary.status?.isLoading !== false)
+  // An operator has put the primary in maintenance, for example to restart it.
+  if (
+    primary.node.overlay?.kind === "maintenance" &&
+    view.record?.isInterim !== true &&
+    primary.status?.isLoading !== false
+  )
     return wait("notManaged");
   // The target of the failover in progress may have accepted writes already.
   const promoted = view.servers

@@ -38,5 +38,19 @@ function reliefOf(view: ClusterView, primary: LiveServer): Relief | null {
     };
   if (view.record?.isInterim === true)
     return { reason: `${addr} was promoted only because it had the newest data`, accepts: isSound };
+  if (hasLostAgent(view, primary))
+    return {
+      reason: `${addr} has lost its agent, so it could not be replaced if its host failed too`,
+      accepts: (replica) => isSound(replica) && isFenceable(replica),
+    };
   return null;
+}
+
+/** An agent that has exited gets `down_after` to restart. One that hangs may be only overloaded, and gets longer. */
+function hasLostAgent(view: ClusterView, primary: LiveServer): boolean {
+  const { agent } = primary;
+  if (agent?.state !== "unable" || hasFreshReport(view, primary)) return false;
+  return agent.endedMs === null
+    ? view.nowMs - Math.max(agent.reportedMs, primary.watchedMs) >= TIMING.absentMs + TIMING.restartMs
+    : view.nowMs - agent.endedMs >= Math.max(view.policy.downAfterMs, TIMING.absentMs);
 }

@@ -8,7 +8,7 @@ import { planRecovery } from "./plan-recovery.js";
 import { planRelief } from "./plan-relief.js";
 import { planRepairs } from "./plan-repairs.js";
 import { planRequest } from "./plan-request.js";
-import { isServing } from "./primary-health.js";
+import { hasOverdueScript, isServing } from "./primary-health.js";
 import { fencedWhilePaused } from "../reports/problems.js";
 import { isLive, serverAt, wait } from "../view.js";
 import type { FailoverAction, ClusterView } from "../view.js";
@@ -25,25 +25,28 @@ export function plan(view: ClusterView): FailoverAction {
 function desiredAction(view: ClusterView): FailoverAction {
   const { mode, primary, request, inProgress } = view;
   if (leavesRolesAlone(mode)) return wait("notManaged");
-  // 1. Finish or abandon a switchover that was interrupted.
+  // 1. Stop an endless script, which keeps its server from taking any role.
+  const blocked = mode === "auto" ? view.servers.find((server) => hasOverdueScript(view, server)) : undefined;
+  if (blocked !== undefined) return { kind: "stopScript", addr: blocked.addr };
+  // 2. Finish or abandon a switchover that was interrupted.
   if (inProgress !== undefined && inProgress.from !== null)
     return planInterruptedSwitchover(view, inProgress.from, inProgress.to);
-  // 2. Carry out an operator's request, whether this leader or an earlier one received it.
+  // 3. Carry out an operator's request, whether this leader or an earlier one received it.
   if (inProgress !== undefined && request?.addr !== inProgress.to && !isAutomatic(inProgress.by))
     return planRequest(view, { kind: "promote", addr: inProgress.to, isForced: false });
   if (request !== null && (inProgress === undefined || inProgress.to === request.addr))
     return planRequest(view, request);
-  // 3. Follow an external primary until the cutover, and keep it from accepting writes afterwards.
+  // 4. Follow an external primary until the cutover, and keep it from accepting writes afterwards.
   const external = planExternal(view);
   if (external !== null) return external;
-  // 4. Choose the first primary.
+  // 5. Choose the first primary.
   if (primary === undefined) return mode === "auto" ? planBootstrap(view) : wait("notManaged");
-  // 5. If roles were changed without the coordinators, record the live topology.
+  // 6. If roles were changed without the coordinators, record the live topology.
   const adoption = planAdoption(view, primary);
   if (adoption !== null) return adoption;
-  // 6. Keep a working primary, and make all other servers replicate from it.
+  // 7. Keep a working primary, and make all other servers replicate from it.
   if (isServing(view, primary)) return planRelief(view, primary) ?? planRepairs(view, primary);
-  // 7. Replace or resume a primary that does not work.
+  // 8. Replace or resume a primary that does not work.
   if (mode === "auto") return planRecovery(view, primary);
   const hasNoWriter = view.servers.every(({ status }) => status?.role !== "primary");
   return primary.status?.role === "fenced" && hasNoWriter
@@ -73,5 +76,5 @@ function planInterruptedSwitchover(view: ClusterView, from: string, to: string):
 function isStepTowards(action: FailoverAction, target: string): boolean {
   if (action.kind === "expireLeases") return action.next === target;
   if (action.kind === "promote") return action.addr === target;
-  return ["probeAgain", "fence", "detach", "abort"].includes(action.kind);
+  return ["probeAgain", "fence", "detach", "stopScript", "abort"].includes(action.kind);
 }

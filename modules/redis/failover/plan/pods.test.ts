@@ -134,7 +134,7 @@ test("bootstrap_expect chooses no first primary while a server may bring newer d
   assert.equal(first(aServer("a:1", { role: "primary", activeReplicas: 1 })), "a:1");
 });
 
-test("bootstrap_expect adopts a running primary although one of its replicas has restarted fenced", () => {
+test("new coordinators adopt a running primary although one of its replicas has restarted fenced", () => {
   const first = (status: object, changes = {}, other = reloaded("b:1")) =>
     planned(
       [
@@ -148,7 +148,7 @@ test("bootstrap_expect adopts a running primary although one of its replicas has
   assert.equal(first({}), "a:1");
   assert.notEqual(first({ keys: 0 }), "a:1");
   assert.match(first({ activeReplicas: 0 }), /Cannot choose/);
-  assert.match(first({}, DEFAULTS), /Cannot choose/);
+  assert.equal(first({}, DEFAULTS), "a:1");
   assert.match(first({}, {}, aServer("b:1", { role: "primary" })), /Cannot choose/);
 });
 

@@ -48,6 +48,10 @@ export function diagnose(view: ClusterView, primary: ServerView): Diagnosis {
     const diagnosis = failedAfter(timeoutMs, sinceMs, symptom);
     return diagnosis.kind === "failed" ? { ...diagnosis, isForStall: true } : diagnosis;
   };
+  const { isolation } = primary;
+  if (isolation !== undefined && isolation.untilMs - isolation.sinceMs >= policy.downAfterMs)
+    return failedAfter(policy.downAfterMs, isolation.sinceMs, "was reachable only from its own host");
+  if (isolation !== undefined) return { kind: "uncertain" };
   // An error reply carries no run ID, so it may come from another server at this address.
   const isOwnReply = agent === null || hasFreshReport(view, primary);
   // It may have become busy as late as at its next check.
@@ -63,7 +67,7 @@ export function diagnose(view: ClusterView, primary: ServerView): Diagnosis {
     return failedAfter(policy.downAfterMs, respondedMs, "was unreachable");
   switch (agent.liveness?.activity ?? "unknown") {
     case "responsive":
-      // Only the leader cannot reach it. That is no reason for a failover while it accepts writes.
+      // Other hosts reach it, so it stays while it accepts writes.
       return agent.state === "leading" || agent.state === "unable"
         ? { kind: "uncertain", untilMs: agent.reportedMs + TIMING.freshMs }
         : failedAfter(policy.downAfterMs, primary.writableMs ?? 0, "was unreachable and rejected writes");
@@ -138,4 +142,11 @@ export function mayBeSlow({ nowMs }: ClusterView, { failure, probedMs }: ServerV
   return (
     (failure?.kind === "silent" || failure?.kind === "unidentified") && nowMs - probedMs < TIMING.commandMs
   );
+}
+
+/** The server has replied BUSY for `busy_timeout`. If the script can be stopped, a primary needs no failover. */
+export function hasOverdueScript({ nowMs, policy }: ClusterView, server: ServerView): boolean {
+  const { addr, failure, respondedMs, isForeign, attempts } = server;
+  if (failure?.kind !== "busy" || isForeign || addr === policy.externalPrimary) return false;
+  return nowMs - Math.max(respondedMs, attempts.scriptStoppedMs ?? -Infinity) >= policy.busyTimeoutMs;
 }

@@ -1,20 +1,21 @@
 /** What automatic failover would do if the primary failed now, for the readiness checklist. Pure. */
 import { plansFailover } from "../../../../common/config/cluster-types.js";
-import { eligibleReplicas, ineligibility } from "../plan/candidates.js";
+import { ineligibility } from "../plan/candidates.js";
 import { toleranceOf } from "../datasets/confirmed-writes.js";
 import type { Tolerance } from "../datasets/confirmed-writes.js";
-import { isPromotable } from "../leases/lease-terms.js";
 import { missingProof } from "../plan/plan-proof.js";
 import { rankCandidates } from "../plan/succession.js";
+import { rehearse } from "./rehearsal.js";
 import { isLive, serverAt } from "../view.js";
 import type { ClusterView, FailoverProblem, ServerView } from "../view.js";
 import { isFenceable } from "../writer-facts.js";
 
 export type Assessment = {
   readonly primary: string | null;
+  /** The successor after a crash of the primary. */
   readonly wouldPromote: string | null;
-  /** The leader has chosen replicas for the primary's agent to watch, but the agent has confirmed none of them. */
-  readonly hasUnconfirmedTerms?: boolean;
+  /** Whether a primary whose host is lost would be replaced too. Absent unless failover is planned for this primary. */
+  readonly survivesLostHost?: boolean | undefined;
   /** Present with `wait_replicas` while the committed primary works. */
   readonly tolerance?: Tolerance | undefined;
   /** With `wait_replicas`: what the failover from a lost primary waits for. */
@@ -43,16 +44,24 @@ export function assess(observed: ClusterView, primaryAddr: string | undefined): 
       hasEvidence || !isLive(primary) || server.status?.replicationId === primary.status.replicationId;
     return ineligibility(view, server) ?? (isInSync ? null : "does not replicate from the primary");
   };
-  const watched = hasEvidence ? Object.keys(view.record?.replication?.terms?.watched ?? {}) : [];
-  const unproven = missingProof(observed, 0);
+  const ready = isLive(primary) && !primary.status.isLoading ? primary : undefined;
+  // Without recorded evidence, only a replica's own link shows that it is in sync.
+  const rehearsed = hasEvidence
+    ? view
+    : {
+        ...view,
+        servers: view.servers.filter((server) => server === primary || ineligibilityOf(server) === null),
+      };
+  // The checks of `wait_replicas` say how many servers may be lost.
+  const { waitReplicas: _waitReplicas, ...policy } = view.policy;
+  const successorAfter = (fault: "crash" | "lostHost"): string | null =>
+    ready === undefined ? null : rehearse({ ...rehearsed, policy }, ready, fault);
   return {
-    hasUnconfirmedTerms: watched.length > 0 && !watched.some((addr) => isPromotable(view, addr)),
     tolerance: toleranceOf(observed),
     primary: primary?.addr ?? null,
-    missingProof: unproven,
-    wouldPromote:
-      rankCandidates(view, eligibleReplicas(view)).find((server) => ineligibilityOf(server) === null)?.addr ??
-      null,
+    missingProof: missingProof(observed, 0),
+    wouldPromote: ready === undefined ? currentSuccessor(view, ineligibilityOf) : successorAfter("crash"),
+    survivesLostHost: hasEvidence && ready !== undefined ? successorAfter("lostHost") !== null : undefined,
     nodes: view.servers.map((server) => ({
       addr: server.addr,
       isEligible: ineligibilityOf(server) === null,
@@ -62,4 +71,13 @@ export function assess(observed: ClusterView, primaryAddr: string | undefined): 
       rewriteError: server.rewriteError,
     })),
   };
+}
+
+/** The primary has failed already. */
+function currentSuccessor(
+  view: ClusterView,
+  ineligibilityOf: (server: ServerView) => string | null,
+): string | null {
+  const eligible = view.servers.filter(isLive).filter((server) => ineligibilityOf(server) === null);
+  return rankCandidates(view, eligible)[0]?.addr ?? null;
 }

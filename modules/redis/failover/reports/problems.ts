@@ -97,7 +97,8 @@ export function outageProblems(name: string, view: ClusterView | null): readonly
     const message = `The primary ${primary.addr} is shutting down, and holds back writes while it waits for its replicas`;
     return [{ isFallback: true, message, hint }];
   }
-  if (primary === undefined || primary.node.overlay !== null || isServing(view, primary)) return [];
+  if (primary === undefined || primary.node.overlay?.kind === "maintenance" || isServing(view, primary))
+    return [];
   if (nowMs - (primary.writableMs ?? -Infinity) < TIMING.absentMs) return [];
   if (primary.status?.role === "fenced") return [{ isFallback: true, ...fencedPrimary(name, primary.addr) }];
   // A server that rejects only clusterduck's login may still serve its clients.
@@ -139,7 +140,7 @@ export function unfencedWriter(
   const outlook =
     presumedDeadAtMs === Infinity
       ? ""
-      : `. It vanished together with its agent, so it is presumed dead at ${formatUtcTime(wallMs + presumedDeadAtMs - nowMs, wallMs)} (presume_dead_after)`;
+      : `. Its connections have ended, so it is presumed dead at ${formatUtcTime(wallMs + presumedDeadAtMs - nowMs, wallMs)} (presume_dead_after)`;
   return {
     message: `${addr} may still accept writes, and no agent can fence it. Promoting another node now could create two primaries${outlook}`,
     hint: forceHint(view, addr, next),

@@ -686,7 +686,8 @@ export declare type ServerAccess = Message<"clusterduck.v1.ServerAccess"> & {
   runId: string;
 
   /**
-   * What failed: "files" (password or TLS), "connection" or "login". Empty on success.
+   * What failed: "files" (password or TLS), "unreachable" (no TCP connection), "connection" or "login".
+   * Empty on success.
    *
    * @generated from field: string failure = 3;
    */

@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 
 import { HARMLESS_FAULTS, freezeLeader, runHarmless, stopCoordinators } from "../harmless-faults.js";
-import { killPod, partition, powerOff, stallRedis, together } from "../host-faults.js";
+import { partition, powerOff, stallRedis, together } from "../host-faults.js";
 import { LASTING_FAULTS, PRESUME_DEAD_MS, patienceMs, runUntilReplaced } from "../lasting-faults.js";
 import type { SimulatedRedis } from "../redis.js";
 import { runUntilHealthy } from "../run.js";
 import { quickScenario, scenario } from "../scenario.js";
-import { assertHasWrite, runUntil, start } from "../scene.js";
+import { assertHasWrite, runUntil, start, vanish } from "../scene.js";
 
 for (const [name, fault] of Object.entries(HARMLESS_FAULTS))
   scenario(`no client is interrupted when ${name}, also while a replica is down`, async () => {
@@ -104,7 +104,7 @@ scenario(
 
 scenario("a vanished primary is presumed dead even if all coordinators restart during the wait", async () => {
   const { world, servers } = await start();
-  killPod(world, servers[0]);
+  vanish(world, servers[0]);
   await world.run(10_000);
 
   stopCoordinators(world.coordinators)();
@@ -118,7 +118,7 @@ scenario(
     const { world, servers } = await start();
     for (const { process } of world.tier.members) process.freeze();
     await world.run(1_000);
-    killPod(world, servers[0]);
+    vanish(world, servers[0]);
     await world.run(6_000);
 
     for (const { process } of world.tier.members) process.wake();

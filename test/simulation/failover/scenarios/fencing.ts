@@ -6,7 +6,7 @@ import { boot, killPod, partition, powerOff, reuseAddress, stallAgent, stallRedi
 import { PRESUME_DEAD_MS, runUntilReplaced } from "../lasting-faults.js";
 import { runUntilHealthy } from "../run.js";
 import { quickScenario, scenario } from "../scenario.js";
-import { assertHasWrite, partitionFromCoordinators, runUntil, start } from "../scene.js";
+import { assertHasWrite, partitionFromCoordinators, runUntil, start, vanish } from "../scene.js";
 import type { FailoverWorld } from "../world.js";
 
 async function assertNoFailover(world: FailoverWorld, durationMs: number): Promise<void> {
@@ -74,11 +74,11 @@ scenario(
     const { world, servers } = await start();
     const [old, ...others] = servers;
     const agent = world.agentOf(old);
-    for (const redis of others) world.setMaintenance(redis, true);
+    for (const redis of others) redis.config.set("replica-priority", "0");
     await world.run(2_000);
 
     agent.saveMs = 60_000;
-    for (const redis of others) world.setMaintenance(redis, false);
+    for (const redis of others) redis.config.delete("replica-priority");
     await world.run(2_000);
     partition(world, old.host);
     agent.kill();
@@ -93,7 +93,7 @@ scenario("a primary whose agent died before a partition is not presumed dead", a
   const { world, servers } = await start();
 
   world.agentOf(servers[0]).kill();
-  await world.run(5_000);
+  await world.run(4_000);
   partition(world, servers[0].host);
 
   await assertNoFailover(world, PRESUME_DEAD_MS + 10_000);
@@ -104,7 +104,7 @@ scenario(
   async () => {
     const { world, servers } = await start();
 
-    killPod(world, servers[0]);
+    vanish(world, servers[0]);
     await assertNoFailover(world, PRESUME_DEAD_MS - 1_000);
     world.configure({ presumeDeadAfterMs: "off" });
 
@@ -213,7 +213,7 @@ scenario("a lagging replica does not become eligible by being attached again", a
 quickScenario("the reason of a blocked failover is withdrawn when the failover proceeds", async () => {
   const { world, servers } = await start();
   const [old] = servers;
-  killPod(world, old);
+  vanish(world, old);
   await runUntil(world, 100, () => world.problems.join().includes("may still accept writes"));
 
   await runUntil(world, 100, () => world.clock.monotonicMs() - old.exitedMs > PRESUME_DEAD_MS - 1_000);

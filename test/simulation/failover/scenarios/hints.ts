@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 
 import type { FailoverProblem } from "../../../../modules/redis/failover/view.js";
 import { stopCoordinators } from "../harmless-faults.js";
-import { killPod, partition, powerOff, stallRedis } from "../host-faults.js";
+import { partition, powerOff, stallRedis } from "../host-faults.js";
 import type { SimulatedRedis } from "../redis.js";
 import { runUntilHealthy } from "../run.js";
 import { scenario } from "../scenario.js";
-import { assertHasWrite, runUntil, start } from "../scene.js";
+import { assertHasWrite, runUntil, start, vanish } from "../scene.js";
 import type { FailoverWorld } from "../world.js";
 
 async function hintOf(world: FailoverWorld, pattern: RegExp): Promise<string> {
@@ -38,17 +38,17 @@ async function assertRecovers(world: FailoverWorld): Promise<void> {
 const UNFENCED = {
   "has no agent": async (world: FailoverWorld, primary: SimulatedRedis) => {
     world.agentOf(primary).kill();
-    await world.run(20_000);
+    await world.run(4_000);
     const heal = partition(world, primary.host);
     const restore = (): void => (heal(), world.agentOf(primary).start());
     return { hint: await hintOf(world, /no agent can fence it/), restore };
   },
   "does not watch its replacement": async (world: FailoverWorld, primary: SimulatedRedis) => {
     const replicas = world.servers.filter((each) => each !== primary);
-    for (const replica of replicas) world.setMaintenance(replica, true);
+    for (const replica of replicas) replica.config.set("replica-priority", "0");
     await world.run(3_000);
     const restore = partition(world, primary.host);
-    for (const replica of replicas) world.setMaintenance(replica, false);
+    for (const replica of replicas) replica.config.delete("replica-priority");
     return { hint: await hintOf(world, /would not notice a promotion/), restore };
   },
 };
@@ -77,7 +77,7 @@ for (const [name, cause] of Object.entries(UNFENCED))
 
 scenario("hint: a vanished primary is given up before it is presumed dead", async () => {
   const { world, servers } = await start();
-  const revive = killPod(world, servers[0]);
+  const revive = vanish(world, servers[0]);
 
   await promoteAsTold(world, await hintOf(world, /presumed dead at/));
 

@@ -100,7 +100,7 @@ quickScenario(
     const { world, servers } = await startResting();
     const reserve = mock.method(CyclePacer.prototype, "reserve", () => world.clock.monotonicMs() + 3_000);
     stallAgent(world, servers[0]);
-    await world.run(15_000).finally(() => reserve.mock.restore());
+    await world.run(12_000).finally(() => reserve.mock.restore());
 
     partition(world, servers[0].host);
     await world.run(15_000);

@@ -1,0 +1,112 @@
+/**
+ * Finds a primary that works for its own host only, such as behind a new firewall rule. Its agent and a leader on its
+ * host cannot tell, so the coordinators are asked to connect to it whenever no replica shows that it works.
+ */
+import type { Clock } from "../../../common/async/clock.js";
+import { TIMING } from "../../../common/model/redis/failover-timing.js";
+import type { CoordinatorProber } from "../readiness/coordinator-checks.js";
+import { isFreshAt } from "./leases/agent-reports.js";
+import type { ReplicationEvidence } from "../../../coordinator/state/failover/model.js";
+import type { ServerView } from "./view.js";
+
+export type IsolationOptions = {
+  readonly cluster: string;
+  readonly coordinators: CoordinatorProber;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  readonly onChange: () => void;
+};
+
+type Suspicion = {
+  readonly addr: string;
+  nextRoundMs: number;
+  /** When the last round began in which the majority did not fail. Rounds overlap, so an earlier one may end later. */
+  clearedMs: number;
+  /** The period in which a majority of the coordinators could not connect. */
+  isolation?: ServerView["isolation"];
+};
+
+export class IsolationWatch {
+  readonly #options: IsolationOptions;
+  #suspicion: Suspicion | null = null;
+
+  constructor(options: IsolationOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Returns the primary as other hosts see it.
+   * @param seenMs When a replica or its agent last showed that the primary works.
+   */
+  apply(
+    primary: ServerView,
+    seenMs: number,
+    {
+      servers,
+      evidence,
+    }: { readonly servers: readonly ServerView[]; readonly evidence: ReplicationEvidence | undefined },
+  ): ServerView {
+    const { addr } = primary;
+    const nowMs = this.#options.clock.monotonicMs();
+    const hasSuccessor = servers.some((each) => each.addr !== addr && each.status?.isLoading === false);
+    if (!hasSuccessor || nowMs - seenMs < TIMING.secondMs || !worksAlone(primary, evidence, nowMs)) {
+      this.#suspicion = null;
+      return primary;
+    }
+    // The replicas of a new primary need a moment to connect.
+    if (this.#suspicion?.addr !== addr)
+      this.#suspicion = { addr, nextRoundMs: nowMs + TIMING.heartbeatMs, clearedMs: -Infinity };
+    if (nowMs >= this.#suspicion.nextRoundMs)
+      void this.#runRound(this.#suspicion, nowMs, Math.max(seenMs, nowMs - TIMING.secondMs));
+    const { isolation } = this.#suspicion;
+    if (isolation === undefined) return primary;
+    return {
+      ...primary,
+      isolation,
+      status: null,
+      failure: { kind: "silent", message: "only its own host can connect to it" },
+      writableMs: Math.min(primary.writableMs ?? Infinity, isolation.sinceMs),
+    };
+  }
+
+  /** @param onsetMs When the isolation began, if this round is the first to find it. */
+  async #runRound(suspicion: Suspicion, startedMs: number, onsetMs: number): Promise<void> {
+    const { cluster, coordinators, clock, signal, onChange } = this.#options;
+    suspicion.nextRoundMs = startedMs + TIMING.pollMs;
+    const members = coordinators.members();
+    const failures = await Promise.all(
+      members
+        .filter(({ state }) => state !== "missing")
+        .map(({ id }) =>
+          coordinators.probe(id, cluster, signal).then(
+            ({ servers }) => servers.find(({ addr }) => addr === suspicion.addr)?.failure,
+            () => undefined,
+          ),
+        ),
+    );
+    if (startedMs < suspicion.clearedMs) return;
+    if (failures.filter((failure) => failure === "unreachable").length > members.length / 2) {
+      suspicion.isolation = {
+        sinceMs: suspicion.isolation?.sinceMs ?? onsetMs,
+        untilMs: clock.monotonicMs(),
+      };
+      return onChange();
+    }
+    suspicion.isolation = undefined;
+    suspicion.clearedMs = startedMs;
+    suspicion.nextRoundMs = clock.monotonicMs() + TIMING.absentMs;
+  }
+}
+
+/** The primary responds to its agent or to the leader, but keeps no replica in sync. */
+function worksAlone(
+  { status, agent }: ServerView,
+  evidence: ReplicationEvidence | undefined,
+  nowMs: number,
+): boolean {
+  if (status === null) return isFreshAt(nowMs, agent) && agent?.liveness?.activity === "responsive";
+  const isAnyInSync = Object.values(evidence?.replicas ?? {}).some(
+    ({ exclusion, behindSinceMs }) => exclusion === null && behindSinceMs === null,
+  );
+  return status.activeReplicas === 0 || !isAnyInSync;
+}

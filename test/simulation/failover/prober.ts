@@ -1,0 +1,37 @@
+import type { CoordinatorProber } from "../../../modules/redis/readiness/coordinator-checks.js";
+import type { FailoverNetwork } from "./network.js";
+import type { SimulatedProcess } from "./process.js";
+import type { SimulatedRedis } from "./redis.js";
+
+const TIMEOUT_MS = 2_000;
+
+type Options = {
+  readonly network: FailoverNetwork;
+  readonly servers: ReadonlyMap<string, SimulatedRedis>;
+  readonly member: { readonly memberIds: readonly string[] };
+  readonly coordinatorOf: (id: string) => { readonly member: { readonly process: SimulatedProcess } };
+};
+
+/** Lets each coordinator try to connect to the servers. A failed attempt takes as long as a real timeout. */
+export function simulatedProber(
+  { network, servers, member, coordinatorOf }: Options,
+  caller: SimulatedProcess,
+): CoordinatorProber {
+  return {
+    members: () => member.memberIds.map((id) => ({ id, state: "answers" })),
+    probe: async (id) => {
+      const { process } = coordinatorOf(id).member;
+      const reaches = (redis: SimulatedRedis): boolean =>
+        network.reachesRedis(process.host, redis.host) && !redis.process.isDead;
+      const failed = [...servers].filter(([, redis]) => !reaches(redis));
+      await new Promise<void>((resolve) => caller.after(failed.length > 0 ? TIMEOUT_MS : 5, resolve));
+      if (!process.isRunning || !network.connects(caller.host, process.host))
+        throw new Error(`${id} did not respond`);
+      const unreachable = failed.filter(([, redis]) => !reaches(redis));
+      return {
+        backupError: "",
+        servers: unreachable.map(([addr]) => ({ addr, runId: "", failure: "unreachable", error: "" })),
+      };
+    },
+  };
+}

@@ -1,0 +1,84 @@
+/** Faults of everyday operation after which writes return without an operator, as they do with Sentinel. */
+import assert from "node:assert/strict";
+
+import { killPod, partition, powerOff, raiseFirewall, stallAgent } from "../host-faults.js";
+import { runUntilReplaced } from "../lasting-faults.js";
+import { runUntilHealthy } from "../run.js";
+import { quickScenario, scenario } from "../scenario.js";
+import { assertHasWrite, start } from "../scene.js";
+
+quickScenario("a primary that only its own host reaches is fenced and replaced", async () => {
+  const { world, servers, first } = await start();
+
+  const end = raiseFirewall(world, servers[0], "redis");
+  await runUntilReplaced(world, servers[0], 15_000);
+
+  assert.ok(!servers[0].takesWrites);
+  end();
+  await runUntilHealthy(world, "after the firewall");
+  assertHasWrite(first, servers);
+});
+
+scenario("a primary whose port is blocked for 3 s stays", async () => {
+  const { world, servers } = await start();
+
+  const end = raiseFirewall(world, servers[0], "redis");
+  await world.run(3_000);
+  end();
+  await world.run(10_000);
+
+  assert.ok(world.committedPrimary === servers[0] && servers[0].takesWrites);
+});
+
+scenario("a primary that its replicas cannot reach stays while the coordinators reach it", async () => {
+  const { world, servers } = await start();
+  const [primary, ...replicas] = servers;
+
+  partition(world, primary.host, [...replicas.map(({ host }) => host), world.tier.leader.id]);
+  await world.run(30_000);
+
+  assert.ok(world.committedPrimary === primary && primary.takesWrites);
+});
+
+for (const gapMs of [0, 1_000, 2_500, 4_500, 8_000])
+  scenario(`a host that shuts down is replaced, if Redis stops ${gapMs} ms after the agent`, async () => {
+    const { world, servers } = await start();
+    world.agentOf(servers[0]).kill();
+    await world.run(gapMs);
+
+    killPod(world, servers[0]);
+
+    await runUntilReplaced(world, servers[0], 7_000);
+  });
+
+for (const [what, lose] of [
+  ["has exited", (world, redis) => world.agentOf(redis).kill()],
+  ["hangs", stallAgent],
+])
+  quickScenario(
+    `a primary whose agent ${what} hands over, so that the loss of its host causes no outage`,
+    async () => {
+      const { world, servers } = await start();
+
+      lose(world, servers[0]);
+      await runUntilReplaced(world, servers[0], 15_000);
+      await world.run(1_000);
+      powerOff(world, servers[0]);
+      await world.run(10_000);
+
+      assert.ok(world.committedPrimary.takesWrites);
+    },
+  );
+
+quickScenario(
+  "a lost host is replaced by a replica that is out of service, if there is no other",
+  async () => {
+    const { world, servers } = await start();
+    for (const replica of servers.slice(1)) world.setMaintenance(replica, true);
+    await world.run(6_000);
+
+    powerOff(world, servers[0]);
+
+    await runUntilReplaced(world, servers[0], 7_000);
+  },
+);
