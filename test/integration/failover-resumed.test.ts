@@ -1,5 +1,6 @@
 /** The leader dies during a failover. The next leader determines how far it got, then completes or aborts it. */
 import assert from "node:assert/strict";
+import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { Redis } from "ioredis";
 
@@ -159,8 +160,30 @@ longTest(
   },
 );
 
+for (const [failover, expected] of [
+  ["auto", ["8"]],
+  ["observe", ["7"]],
+  ["manual", ["7"]],
+  ["off", ["7"]],
+] as const)
+  test(`with failover: ${failover}, a new leader ${failover === "auto" ? "closes its predecessor's connection" : "that only looks takes no server over"}`, async (t) => {
+    const server = await startRedis();
+    atEnd(t, () => server.stop());
+    const { replica } = replicaOf(
+      `clusters: {cache: {type: redis, failover: ${failover}, health_checks: [{type: info}], nodes: ["${server.addr}"]}}`,
+    );
+    const former = client(t, server.port);
+    await former.call("CLIENT", "SETNAME", "clusterduck-leader//7/node/1");
+
+    await takeOver(t, replica, 8).viewOf("cache");
+
+    const list = String(await client(t, server.port).call("CLIENT", "LIST"));
+    const terms = Array.from(list.matchAll(/name=clusterduck-leader\/\w*\/(\d+)/g), ([, term]) => term);
+    assert.deepEqual(terms, expected);
+  });
+
 /** Simulates another coordinator becoming the leader. */
-function takeOver(t: TestContext, replica: FailoverOptions["replica"]): FailoverManager {
+function takeOver(t: TestContext, replica: FailoverOptions["replica"], term = 1): FailoverManager {
   const failovers = new FailoverManager({
     replica,
     clock: systemClock,
@@ -169,9 +192,9 @@ function takeOver(t: TestContext, replica: FailoverOptions["replica"]): Failover
     fleet: { lease: () => undefined, listen: () => () => undefined },
     logger: createLogger({ program: "test", write: () => undefined }),
     log: {
-      leadership: () => ({ isLeader: true, leaderId: "c1", term: 1 }),
+      leadership: () => ({ isLeader: true, leaderId: "c1", term }),
       onLeadership: (listener) => {
-        listener({ isLeader: true, leaderId: "c1", term: 1 });
+        listener({ isLeader: true, leaderId: "c1", term });
         return () => undefined;
       },
     },

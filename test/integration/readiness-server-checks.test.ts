@@ -46,6 +46,7 @@ for (const multi of ["+multi", "-multi"]) {
     );
     const hints = items.map(({ hint }) => hint).join("\n");
     assert.match(hints, /^Run `ACL SETUSER duck \+client\|pause/m);
+    assert.match(hints, /^Run `ACL SETUSER duck \+client\|list \+client\|setname`/m);
     assert.match(hints, /^Run `ACL SETUSER duck \+dump \+pttl \+select.* ~\*`/m);
     assert.doesNotMatch(hints, /replicaof|client\|kill|scan/);
     // A command without arguments can be probed only inside a transaction.

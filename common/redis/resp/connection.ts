@@ -49,7 +49,7 @@ type InFlight = { readonly resolve: (reply: RedisReply) => void; readonly reject
 export class RedisConnection {
   readonly #loadEndpoint: () => Promise<RedisEndpoint>;
   readonly #onIdleLoss: () => void;
-  readonly #reader = new ReplyReader((reply) => this.#onReply(reply));
+  readonly #reader: ReplyReader;
   #onRawBytes: ((bytes: Buffer) => void) | null = null;
   /** One per command in flight, oldest first. Redis replies in the same order. */
   readonly #waiters: InFlight[] = [];
@@ -75,8 +75,10 @@ export class RedisConnection {
   /**
    * @param load Reads the endpoint, with its password and TLS files, when the connection opens.
    * @param onIdleLoss Called when the server closes the connection while no command is in flight.
+   * @param replyBytesMax Replaces `MAX_REPLY_BYTES`.
    */
-  constructor(load: () => Promise<RedisEndpoint>, onIdleLoss: () => void) {
+  constructor(load: () => Promise<RedisEndpoint>, onIdleLoss: () => void, replyBytesMax?: number) {
+    this.#reader = new ReplyReader((reply) => this.#onReply(reply), replyBytesMax);
     this.#loadEndpoint = load;
     this.#onIdleLoss = onIdleLoss;
   }

@@ -18,6 +18,8 @@ const PROBE_ARGUMENTS = {
   "CLIENT PAUSE": ["not-a-number", "WRITE"],
   "CLIENT UNPAUSE": null,
   "CLIENT KILL": ["TYPE", "not-a-type"],
+  "CLIENT LIST": ["TYPE", "not-a-type"],
+  "CLIENT SETNAME": ["not a name"],
   "CONFIG GET": ["port"],
   "CONFIG SET": ["not-a-setting", "probe"],
   "CONFIG REWRITE": null,

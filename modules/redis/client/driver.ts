@@ -17,6 +17,8 @@ import { HELLO_CHANNEL } from "../../../common/redis/sentinel-hellos.js";
 import { FENCE_TARGET, parseStatus } from "../../../common/redis/status.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
 import { SAMPLED_SECTIONS, Sampler } from "./sampler.js";
+import { LEADER_NAME_PREFIX, TAKEOVER_REPLY_BYTES_MAX, ConnectionTakeover } from "./takeover.js";
+import type { TakeoverHooks } from "./takeover.js";
 
 /** @param onLoss Called when the server closes an idle connection. */
 export type ConnectRedis = (addr: string, onLoss: () => void) => RedisSocket;
@@ -36,11 +38,13 @@ export type DriverOptions = {
    * has passed to another node, it counts as that of the earlier entry.
    */
   readonly routes?: () => Readonly<Record<string, string>>;
+  /** Only for the leader. Each connection then yields a status only after a `ConnectionTakeover`. */
+  readonly leader?: TakeoverHooks;
   /** Replaces the network in tests. */
   readonly connect?: ConnectRedis | undefined;
 };
 
-export const ACL_HINT = `Grant these ACL rights to the user of the cluster's health checks (NAME is its username, or default): \`ACL SETUSER NAME +info +replicaof +client|pause +client|unpause +client|kill +config|get +config|set +config|rewrite\`. ${SAVE_ACL}`;
+export const ACL_HINT = `Grant these ACL rights to the user of the cluster's health checks (NAME is its username, or default): \`ACL SETUSER NAME +info +replicaof +client|pause +client|unpause +client|kill +client|list +client|setname +config|get +config|set +config|rewrite\`. ${SAVE_ACL}`;
 
 export const LOGIN_HINT =
   "Correct the username and password of the cluster's health check. If the servers have different passwords, list both as `password: [NEW, OLD]`: duckctl config edit";
@@ -69,10 +73,12 @@ export class RedisDriver {
   /** The logins in flight, by their credentials. */
   readonly #logins = new Map<string, Promise<string | undefined>>();
   readonly #rewrites: ConfigRewrites;
+  readonly #takeover: ConnectionTakeover | undefined;
 
   constructor(options: DriverOptions) {
     this.addr = options.addr;
     this.#rewrites = new ConfigRewrites(options.clock);
+    this.#takeover = options.leader && new ConnectionTakeover(options.leader, options.clock);
     this.#options = options;
   }
 
@@ -147,7 +153,8 @@ export class RedisDriver {
       this.#sampler = null;
     }
     const { clock, timeoutMs } = this.#options;
-    const sendInfo = async (connection: RedisSocket): Promise<RedisReply> => {
+    const takeover = this.#takeover;
+    const sendInfo = async (connection: RedisSocket): Promise<InfoFields> => {
       if (!connection.isOpen) await connection.open();
       for (;;) {
         const sentMs = clock.monotonicMs();
@@ -158,13 +165,15 @@ export class RedisDriver {
         const reply = await (isCounted && connection.together !== undefined
           ? connection.together(send)
           : send());
+        const fields = parseInfo(String(reply));
+        const token = takeover?.dueToken(connection, fields);
+        const current = takeover && token ? await takeover.run(connection, token, fields) : fields;
         // A reply that was buffered while this process was stalled is too old to act on.
-        if (isCounted || timeoutMs === null || clock.monotonicMs() - sentMs <= timeoutMs) return reply;
+        if (isCounted || timeoutMs === null || clock.monotonicMs() - sentMs <= timeoutMs) return current;
       }
     };
     try {
-      const reply = await this.#request("INFO", sendInfo, "deadline");
-      const fields = parseInfo(String(reply));
+      const fields = (await this.#request("INFO", sendInfo, "deadline")) as InfoFields;
       this.#rewrites.onInfo(fields);
       return fields;
     } catch (thrown) {
@@ -255,9 +264,9 @@ export class RedisDriver {
   async applicationClients(): Promise<readonly string[] | null> {
     const list = await this.#send("CLIENT", "LIST", "TYPE", "normal").catch(() => null);
     if (typeof list !== "string") return null;
-    return list
-      .split("\n")
-      .filter((line) => line.startsWith("id=") && !line.includes(` name=${CLIENT_NAME} `));
+    const isOwn = (line: string): boolean =>
+      line.includes(` name=${CLIENT_NAME} `) || line.includes(` name=${LEADER_NAME_PREFIX}`);
+    return list.split("\n").filter((line) => line.startsWith("id=") && !isOwn(line));
   }
 
   async commandStats(): Promise<InfoFields> {
@@ -418,11 +427,11 @@ export class RedisDriver {
    * @param timer Only INFO uses a `deadline`, which a stall extends. For other commands the timeout is a safety limit:
    * it stops a leader that was stalled for so long that another one may have taken over.
    */
-  async #request(
+  async #request<Reply>(
     command: string,
-    send: (connection: RedisSocket) => Promise<RedisReply>,
+    send: (connection: RedisSocket) => Promise<Reply>,
     timer: "after" | "deadline" = "after",
-  ): Promise<RedisReply> {
+  ): Promise<Reply | "OK"> {
     const { clock, timeoutMs, isDryRun = false } = this.#options;
     if (isDryRun && !READ_COMMAND.test(command)) return "OK";
     const connection = this.#connection;
@@ -449,8 +458,11 @@ export class RedisDriver {
   }
 
   #connect(): RedisSocket {
-    const { addr, connect, onLoss = ignore } = this.#options;
-    return connect?.(this.#routeTo(addr), onLoss) ?? new RedisConnection(this.#endpointLoader(), onLoss);
+    const { addr, connect, leader, onLoss = ignore } = this.#options;
+    return (
+      connect?.(this.#routeTo(addr), onLoss) ??
+      new RedisConnection(this.#endpointLoader(), onLoss, leader && TAKEOVER_REPLY_BYTES_MAX)
+    );
   }
 
   #endpointLoader(): ReturnType<typeof endpointLoader> {

@@ -46,6 +46,9 @@ export type ObserverOptions = {
   readonly clock: Clock;
   readonly connect?: ConnectRedis | undefined;
   readonly onChange: () => void;
+  /** The term in which this coordinator is the leader. Null unless it may change the servers' roles. */
+  readonly actingTerm?: () => number | null;
+  readonly onTakeover?: () => void;
 };
 
 const NO_ATTEMPTS: ServerAttempts = {
@@ -376,6 +379,16 @@ export class ClusterObserver {
         connect,
         timeoutMs: TIMING.commandMs,
         routes: () => this.#routes(),
+        leader: {
+          token: () => {
+            const term = this.#options.actingTerm?.() ?? null;
+            return term === null
+              ? null
+              : { installation: replica.state.clusterId, term, node: nodeKey({ cluster, addr }) };
+          },
+          isNode: (status) => this.#identify(addr, status) === null,
+          onTakeover: this.#options.onTakeover,
+        },
       });
       this.#servers.set(addr, {
         probe: new Probe(driver, clock, onChange, (status) => this.#identify(addr, status)),

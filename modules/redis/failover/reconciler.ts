@@ -1,5 +1,5 @@
 /** The control loop of one Redis cluster on the leader: observe, plan, execute. Events only wake it. */
-import { plansFailover } from "../../../common/config/cluster-types.js";
+import { leavesRolesAlone, plansFailover } from "../../../common/config/cluster-types.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import { Wakeup } from "../../../common/async/wakeup.js";
 import { RepeatFilter } from "../../../common/logging/failure-log-throttle.js";
@@ -87,7 +87,13 @@ export class Reconciler {
   constructor(options: ReconcilerOptions) {
     const onChange = (): void => this.wake();
     this.#options = options;
-    this.#observer = new ClusterObserver({ ...options, onChange });
+    this.#observer = new ClusterObserver({
+      ...options,
+      onChange,
+      actingTerm: () => this.#actingTerm(),
+      // The next leader closes only connections that were named before this one's leadership was last confirmed.
+      onTakeover: () => (this.#confirmed = null),
+    });
     this.#journal = new Journal(options);
     const { signal } = this.#stopping;
     const parts = { ...options, observer: this.#observer, journal: this.#journal };
@@ -239,11 +245,11 @@ export class Reconciler {
     }
     const deferredMs = await this.#awaitTurn();
     if (this.#stopping.signal.aborted) return 0;
-    const confirmed = this.#confirmed;
-    this.#confirmed = null;
     const inspections = this.#inspections.splice(0);
     const pending = this.#requests[0];
     await this.#observer.refresh(deferredMs);
+    const confirmed = this.#confirmed;
+    this.#confirmed = null;
     const view = this.#observer.view(
       pending === undefined || this.#isCompleted(pending) ? null : pending.request,
     );
@@ -381,6 +387,19 @@ export class Reconciler {
 
   #hasEnded(record: FailoverRecord | undefined): boolean {
     return this.#options.replica.state.failovers.get(record?.id ?? "")?.end !== null;
+  }
+
+  /** Null while the servers are only observed or inspected, and once this coordinator is deposed. */
+  #actingTerm(): number | null {
+    const { cluster, replica, log } = this.#options;
+    const { state } = replica;
+    const mode = clusterConfig(state, cluster)?.failover;
+    const isManaged = mode === "auto" || primaryRecord(state, cluster) !== undefined;
+    const mayAct =
+      failoverInProgress(state, cluster) !== undefined ||
+      (!leavesRolesAlone(mode) && (isManaged || this.#requests.length > 0));
+    const { isLeader, term } = log.leadership();
+    return isLeader && mayAct ? term : null;
   }
 
   /** Servers whose roles clusterduck has never managed are not polled. */

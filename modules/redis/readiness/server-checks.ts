@@ -108,6 +108,11 @@ function checkCommands(server: InspectedServer): CheckFinding[] {
     ),
     ...denied(server, pausing, "clients get READONLY errors during a switchover"),
     ...denied(server, ["CLIENT KILL"], "clients stay connected to the former primary"),
+    ...denied(
+      server,
+      ["CLIENT LIST", "CLIENT SETNAME"],
+      "a former leader's delayed REPLICAOF can undo a failover",
+    ),
     ...denied(server, ["CONFIG GET", "CONFIG SET"], "masterauth and replica-read-only cannot be managed"),
     ...denied(server, ["CONFIG REWRITE"], "a restarted server returns to the role in its configuration file"),
   ];

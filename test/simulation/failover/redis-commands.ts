@@ -1,6 +1,7 @@
 /** The commands that coordinators and agents send to a simulated server. */
 import { ReplyError } from "../../../common/redis/resp/reply-reader.js";
 import type { RedisReply } from "../../../common/redis/resp/reply-reader.js";
+import { LEADER_NAME_PREFIX } from "../../../modules/redis/client/takeover.js";
 import { infoReply, roleReply } from "./redis-info.js";
 import type { InfoSource } from "./redis-info.js";
 
@@ -10,6 +11,8 @@ export type ClientSession = {
   /** The client is neither a coordinator nor an agent. */
   readonly isStranger?: true;
   isBlocked: boolean;
+  /** The server has closed the connection. */
+  isClosed?: boolean;
   readonly queue: (() => void)[];
   readonly reply: (reply: RedisReply) => void;
   readonly hangUp: () => void;
@@ -31,6 +34,9 @@ export interface CommandTarget extends InfoSource {
 /** The reply to HELLO 0. */
 const NO_PROTOCOL = new ReplyError("NOPROTO unsupported protocol version");
 
+/** The connections that have a name, by server. A connection's index is its client ID. */
+const NAMED = new WeakMap<CommandTarget, { readonly session: ClientSession; readonly name: string }[]>();
+
 const REFUSED_WHILE_LOADING: ReadonlySet<string> = new Set([
   "REPLICAOF",
   "SLAVEOF",
@@ -45,6 +51,7 @@ export function execute(
   name: string,
   args: readonly string[],
 ): void {
+  if (session.isClosed === true) return;
   if (redis.isLoading && REFUSED_WHILE_LOADING.has(name))
     return session.reply(new ReplyError("LOADING Redis is loading the dataset in memory"));
   redis.stats.commands++;
@@ -53,6 +60,8 @@ export function execute(
     return session.reply(NO_PROTOCOL);
   }
   if (name === "WAIT") return wait(redis, session, Number(args[1]));
+  if (name === "CLIENT" && args[0] === "SETNAME")
+    return session.reply(setName(redis, session, args[1] ?? ""));
   session.reply(query(redis, name, args) ?? change(redis, session, name, args));
 }
 
@@ -66,7 +75,7 @@ function query(redis: CommandTarget, name: string, args: readonly string[]): Red
       redis,
       args.map((section) => section.toLowerCase()),
     );
-  if (name === "CLIENT" && args[0] === "SETNAME") return "OK";
+  if (name === "CLIENT" && args[0] === "LIST") return listClients(redis);
   if (name === "CONFIG" && args[0] === "GET") return configGet(redis, args.slice(1));
   return null;
 }
@@ -88,7 +97,7 @@ function change(
       redis.unpauseWrites();
       return "OK";
     case "CLIENT KILL":
-      return killClients(redis, session, third);
+      return second === "ID" ? killClient(redis, Number(third)) : killClients(redis, session, third);
     case "CONFIG REWRITE":
       redis.disk.configuredPrimary = redis.primary;
       return "OK";
@@ -111,6 +120,29 @@ function replicaOf(redis: CommandTarget, session: ClientSession, host: string, p
   if (target === redis.primary) return isNoOne ? "OK" : "OK Already connected to specified master";
   redis.changeRole(target, session);
   return "OK";
+}
+
+/** Only the names of leaders matter. */
+function setName(redis: CommandTarget, session: ClientSession, name: string): RedisReply {
+  if (!name.startsWith(LEADER_NAME_PREFIX)) return "OK";
+  const named = NAMED.get(redis) ?? [];
+  const id = named.findIndex((each) => each.session === session);
+  named[id === -1 ? named.length : id] = { session, name };
+  NAMED.set(redis, named);
+  return "OK";
+}
+
+function listClients(redis: CommandTarget): string {
+  return (NAMED.get(redis) ?? [])
+    .map(({ session, name }, id) => (session.isClosed === true ? "" : `id=${id} name=${name} db=0\n`))
+    .join("");
+}
+
+function killClient(redis: CommandTarget, id: number): number {
+  const session = NAMED.get(redis)?.[id]?.session;
+  if (session === undefined || session.isClosed === true) return 0;
+  session.hangUp();
+  return 1;
 }
 
 function killClients(redis: CommandTarget, session: ClientSession, type: string): number {

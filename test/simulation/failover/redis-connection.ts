@@ -102,7 +102,10 @@ export class SimulatedRedisConnection implements RedisSocket {
       isBlocked: false,
       queue: [],
       reply: (reply) => this.#toClient(() => this.#deliverReply(reply)),
-      hangUp: () => this.#toClient(() => this.#onConnectionLost()),
+      hangUp: () => {
+        session.isClosed = true;
+        this.#toClient(() => this.#onConnectionLost());
+      },
       isAbandoned: () => this.isEnded,
     };
     this.#accepted = { redis, session };
