@@ -14,7 +14,7 @@ export type Strangers = {
 
 export function findStrangers({ servers, evidence }: ClusterView, primary: LiveServer): Strangers {
   const { onlineReplicas, connectedReplicas, replicationId } = primary.status;
-  const { aliases = [] } = evidence?.roster ?? {};
+  const { aliases = [], members } = evidence?.roster ?? {};
   const nodes = servers.filter((server) => server !== primary);
   const unexplained = onlineReplicas.toSorted(
     (left, right) => Number(right.isActive) - Number(left.isActive),
@@ -41,9 +41,12 @@ export function findStrangers({ servers, evidence }: ClusterView, primary: LiveS
   const certain = [...explained];
   for (const _ of guesses) explain(() => true);
   for (const { status } of unlisted) if (status === null) explain(isAlias);
-  // After a reconnect, the primary can list a node's dead connection for another minute.
+  // The primary lists a dead connection for another minute, also that of a node that has reconnected or was removed. A
+  // silent connection confirms no write, so it counts only if the roster has it as a stranger already.
+  const isKnownStranger = (addr: string): boolean =>
+    members?.[addr]?.runId === "" && !isAlias(addr) && !nodes.some((node) => isAt(node, addr));
   const strangers = unexplained
-    .filter(({ addr, isActive }) => isActive || !(isAlias(addr) || nodes.some((node) => isAt(node, addr))))
+    .filter(({ addr, isActive }) => isActive || isKnownStranger(addr))
     .map(({ addr }) => addr);
   const deadOrSilent = onlineReplicas.filter(({ addr, isActive }) => !isActive && isAlias(addr));
   const known = [...(strangers.length === 0 ? explained : certain), ...deadOrSilent.map(({ addr }) => addr)];

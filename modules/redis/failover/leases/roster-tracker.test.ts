@@ -101,6 +101,25 @@ test("a removed node counts until a remaining replica has every write that it ma
   assert.equal(members([primary(3_000), aServer("b:1", { isLinkUp: true, offset: 2_000 })]), "a:1,b:1");
 });
 
+test("a removed node's dead connection is no stranger and leaves the roster, until it acknowledges again", () => {
+  const { strangers, viewOf } = tracking();
+  const members = () => Object.keys(viewOf([]).evidence.roster.members).join();
+  for (const _ of [1, 2]) strangers(["b:1", "c:1"], [linked("b:1"), linked("c:1")]);
+
+  for (const _ of [1, 2, 3]) assert.deepEqual(strangers(["b:1", "c:1?"], [linked("b:1")]), []);
+  assert.equal(members(), "a:1,b:1");
+
+  assert.deepEqual(strangers(["b:1", "c:1"], [linked("b:1")]), ["c:1"]);
+  assert.equal(members(), "a:1,b:1,c:1");
+});
+
+test("a stranger that stalls keeps counting", () => {
+  const { strangers } = tracking();
+  strangers(["b:1", "x:1"], [linked("b:1")]);
+
+  for (const _ of [1, 2, 3]) assert.deepEqual(strangers(["b:1", "x:1?"], [linked("b:1")]), ["x:1"]);
+});
+
 test("an AOF is durable only if it is synced before a write is confirmed, and has the data of the last sync", () => {
   const isDurable = (
     policy: object,
