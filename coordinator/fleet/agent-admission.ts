@@ -5,6 +5,7 @@ import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { CallContext } from "../../common/grpc/service.js";
 import type { Logger } from "../../common/logging/logger.js";
+import { parseAddress } from "../../common/model/address.js";
 import { describeIdentity } from "../../common/tls/identity.js";
 import type { TlsIdentity } from "../../common/tls/identity.js";
 import { issueCommand } from "../../common/tls/problems.js";
@@ -13,6 +14,7 @@ import { invalidMessage } from "../../common/wire/values.js";
 import type { ConnectRequest } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { Replica } from "../replica/replica.js";
 import type { LinkModules } from "./agent-link.js";
+import { canonicalHost } from "./agent-location.js";
 import type { FleetAgent } from "./agent.js";
 import { decodeHello } from "./agent-hello.js";
 import type { AgentHello } from "./agent-hello.js";
@@ -154,7 +156,7 @@ export class AgentAdmission {
 /**
  * Decides whether a new stream may take over an agent ID that has a live stream. The same process may (its old stream
  * broke on one side only), and so may a new process on the same host (a restart). Another host may not, nor
- * may a duplicate that has left its Redis servers to the connected agent.
+ * may a duplicate that has left its Redis servers to the connected agent. A copy of the host never replaces the original.
  * @throws ClusterduckError CONFLICT
  */
 export function assertMayConnect(
@@ -164,8 +166,23 @@ export function assertMayConnect(
   tuning: Pick<FleetTuning, "heartbeatsMissed">,
 ): void {
   const isAlive = existing.connection !== null && isResponsive(existing, nowMs, tuning);
-  if (!isAlive || hello.bootId === existing.hello.bootId) return;
-  const isSameHost = hello.networkIdentity !== "" && hello.networkIdentity === existing.hello.networkIdentity;
+  if (hello.bootId === existing.hello.bootId) return;
+  const claimed = nodeLeftTo(hello, existing.hello);
+  // A host that has only moved is admitted, but a copy would request the leases of the original's servers once that is lost.
+  if (claimed !== undefined && (existing.hasRunAlongside(hello.bootId, nowMs) || isAlive))
+    throw new ClusterduckError(
+      "CONFLICT",
+      `Agent ID "${hello.id}" is in use by the host of ${claimed}. This host had that address earlier, so it is probably a copy`,
+      {
+        hint: "On a copy, stop the agent, move its state_dir away, and join with a new ID. If this host replaces the original, change the addresses under agent.nodes, and restart the agent",
+      },
+    );
+  if (!isAlive || nodeLeftTo(existing.hello, hello) !== undefined) return;
+  // A copy of a virtual machine has the same network identity.
+  const isSameHost =
+    hello.networkIdentity !== "" &&
+    hello.networkIdentity === existing.hello.networkIdentity &&
+    addressesLeftTo(hello, existing.hello).length === 0;
   if (isSameHost && hello.isStandby !== true && !existing.replacedBoots.has(hello.bootId)) return;
   const where = isSameHost ? "another process on the same host" : `host "${existing.hello.host}"`;
   throw new ClusterduckError(
@@ -177,6 +194,21 @@ export function assertMayConnect(
         : "Give each agent a unique ID (agent: id: …) in its configuration file",
     },
   );
+}
+
+/** The addresses that one agent's host has lost, and that the other's has. */
+function addressesLeftTo({ formerAddresses }: AgentHello, { addresses }: AgentHello): readonly string[] {
+  return formerAddresses.filter((address) => addresses.includes(address)).map(canonicalHost);
+}
+
+/** The address of a node that the agent declares, although it is on the other agent's host. */
+function nodeLeftTo(hello: AgentHello, other: AgentHello): string | undefined {
+  const left = addressesLeftTo(hello, other);
+  if (left.length === 0) return undefined;
+  return hello.nodes.find(({ addr }) => {
+    const address = parseAddress(addr);
+    return address.kind === "tcp" && left.includes(canonicalHost(address.host));
+  })?.addr;
 }
 
 /**

@@ -45,6 +45,8 @@ export class FleetAgent {
   lastSequence = 0;
   /** Boot IDs superseded by a newer process on the same host. They may not reconnect while that process is alive. */
   readonly replacedBoots = new Set<string>();
+  /** When each suspected copy of this agent first tried to connect. Key: boot ID. */
+  readonly #copiesSinceMs = new Map<string, number>();
   /** Number of observations since the last acknowledgement. */
   #unacknowledged = 0;
   #hasConnected = false;
@@ -93,6 +95,15 @@ export class FleetAgent {
     this.#unacknowledged = 0;
     this.#hasConnected = true;
     return receivedSequence;
+  }
+
+  /** Notes another process with this ID. Returns whether this agent has sent a message since that one first appeared. */
+  hasRunAlongside(bootId: string, nowMs: number): boolean {
+    const sinceMs = this.#copiesSinceMs.get(bootId) ?? nowMs;
+    this.#copiesSinceMs.set(bootId, sinceMs);
+    const [oldest = ""] = this.#copiesSinceMs.keys();
+    if (this.#copiesSinceMs.size > REPLACED_BOOTS_MAX) this.#copiesSinceMs.delete(oldest);
+    return this.lastMessageAtMs > sinceMs;
   }
 
   /** Connects a module to the open stream, if there is one. */
