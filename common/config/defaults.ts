@@ -29,8 +29,8 @@ export const CONFIG_DEFAULTS = {
     maxDiscardBytes: 0,
     /** Backups of diverged data per cluster and host. A full restart can need one for each replica. */
     backups: 3,
-    /** The largest dataset that is backed up. Backups may share a disk with Redis. */
-    maxBackupBytes: 2 ** 30,
+    /** The largest dataset that is backed up. This is the setting's maximum, so in practice the free disk space decides. */
+    maxBackupBytes: 2 ** 40,
   },
   balancer: { reloadCommandTimeoutMs: 10_000, validateTimeoutMs: 30_000, healthTimeoutMs: 5_000 },
   coordinator: {

@@ -1,6 +1,8 @@
 /** The one rule for which node is the primary of a cluster. Routing, discovery and failover all use it. */
 import { hasRoleCheck } from "../../../common/config/cluster-types.js";
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
+import { UNSET_BACKUP_BYTES } from "../../../common/config/schema/modules/backup-size.js";
+import { memoizeByObject } from "../../../common/memoize.js";
 import type { FailoverPolicy } from "../../../common/config/schema/modules/failover-policy.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
@@ -103,8 +105,14 @@ function servesAsPrimary(node: NodeRecord): boolean {
 }
 
 export function failoverPolicyOf(state: Pick<StateView, "config">, cluster: string): FailoverPolicy {
-  return clusterConfig(state, cluster)?.failoverPolicy ?? CONFIG_DEFAULTS.failover;
+  return effectivePolicy(clusterConfig(state, cluster)?.failoverPolicy ?? CONFIG_DEFAULTS.failover);
 }
+
+const effectivePolicy = memoizeByObject((policy: FailoverPolicy): FailoverPolicy =>
+  policy.maxBackupBytes === UNSET_BACKUP_BYTES
+    ? { ...policy, maxBackupBytes: CONFIG_DEFAULTS.failover.maxBackupBytes }
+    : policy,
+);
 
 export function isExternalNode(state: Pick<StateView, "config">, { cluster, addr }: NodeRef): boolean {
   return failoverPolicyOf(state, cluster).externalPrimary === addr;

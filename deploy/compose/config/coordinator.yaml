@@ -15,8 +15,6 @@ clusters:
       # Set these in .env, because the Redis containers read WAIT_REPLICAS too.
       wait_replicas: ${WAIT_REPLICAS:-0}
       wait_aof: ${WAIT_AOF:-false}
-      # Keep it above the size of the dataset.
-      max_backup_size: 1GiB
     health_checks:
       - { type: info, require_role: primary, every: 1s, password_file: /secrets/auth/password }
 

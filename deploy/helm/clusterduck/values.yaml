@@ -55,7 +55,7 @@ trust:
   # A Secret with the files of "duckctl secrets init".
   existingSecret: ""
 
-# The cluster's failover_policy, such as { down_after: 10s, max_backup_size: 4GiB }.
+# The cluster's failover_policy, such as { down_after: 10s, max_discard: 64MiB }.
 # { wait_replicas: 1 } protects writes that clients confirm with "WAIT 1"; add wait_aof: true if they use WAITAOF.
 # It also sets "appendfsync always", which restarts the servers one at a time. redis.config can override that.
 failoverPolicy: {}

@@ -2,12 +2,13 @@ import * as z from "zod";
 import { messageOf } from "../../../errors.js";
 import { formatDuration, parseDuration } from "../../../text/duration.js";
 import { CONFIG_DEFAULTS } from "../../defaults.js";
-import { byteSize, formatByteSize } from "../byte-size.js";
+import { byteSize } from "../byte-size.js";
 import type { ModelOf } from "../codec.js";
 import { formats } from "../hints.js";
 import { refuseValue } from "../issues.js";
-import { defaulted, key, optional, section } from "../keys.js";
+import { defaulted, key, optional, optionalOr, section } from "../keys.js";
 import { TIMER, delay, durationOr, nodeAddr } from "../values.js";
+import { UNSET_BACKUP_BYTES, backupSize } from "./backup-size.js";
 
 const DEFAULTS = CONFIG_DEFAULTS.failover;
 
@@ -61,8 +62,8 @@ export const failoverPolicy = section({
   backups: defaulted("backups", z.int().min(0).max(100), DEFAULTS.backups).describe(
     "Number of backups of diverged datasets that each host keeps. With 0, a diverged server waits for an operator",
   ),
-  maxBackupBytes: defaulted("max_backup_size", size, formatByteSize(DEFAULTS.maxBackupBytes)).describe(
-    "A larger diverged dataset stays fenced until an operator resyncs the node",
+  maxBackupBytes: optionalOr("max_backup_size", backupSize(size), UNSET_BACKUP_BYTES).describe(
+    "A larger diverged dataset stays fenced until an operator resyncs the node. By default the free disk space is the limit",
   ),
   connectBy: defaulted("connect_by", z.enum(["name", "ip"]), "name")
     .absentIf("name")
