@@ -5,7 +5,7 @@ import type { CheckConfig } from "../../../common/config/checks/index.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import { RedisDriver } from "../client/driver.js";
-import type { ConnectRedis } from "../client/driver.js";
+import type { ConnectRedis, DriverOptions } from "../client/driver.js";
 import type { Lineage } from "../safety/history.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
 import type { Replica } from "../../../coordinator/replica/replica.js";
@@ -21,22 +21,26 @@ import { isOutOfService } from "./switchover/drained-primaries.js";
 import { EvidenceTracker } from "./evidence.js";
 import type { Sampled } from "./evidence.js";
 import { identityFailure, unguardedIdentityFailure, withoutDuplicates } from "./identity.js";
-import { IsolationWatch } from "./isolation.js";
-import type { IsolationOptions } from "./isolation.js";
-import { MinReplicasReader } from "./min-replicas.js";
+import { IsolationWatch } from "./watches/isolation.js";
+import type { IsolationOptions } from "./watches/isolation.js";
+import { MinReplicasReader } from "./watches/min-replicas.js";
 import { nextTerms } from "./leases/lease-terms.js";
 import type { Leases } from "./leases/leases.js";
 import { isServing } from "./plan/primary-health.js";
+import { OutsiderWatch } from "./watches/outsider.js";
 import { Probe } from "./probe.js";
 import { cooldownUntilMs, formerPrimary, mayPredateRestore, recordElsewhere, recordsOf } from "./records.js";
 import { RosterTracker } from "./leases/roster-tracker.js";
-import { lastSightingMs, withSightings } from "./sightings.js";
+import { lastSightingMs, withSightings } from "./watches/sightings.js";
 import type { ServerAttempts, ClusterView, OperatorRequest, ProbeFailure, ServerView } from "./view.js";
 
 export type ObserverOptions = IsolationOptions & {
   readonly replica: Pick<Replica, "state">;
   readonly leases: Leases;
   readonly connect?: ConnectRedis | undefined;
+  /** The term in which this coordinator is the leader. Null unless it may change the servers' roles. */
+  readonly actingTerm?: () => number | null;
+  readonly onTakeover?: () => void;
 };
 
 const NO_ATTEMPTS: ServerAttempts = {
@@ -66,8 +70,7 @@ export class ClusterObserver {
   readonly #servers = new Map<string, TrackedServer>();
   readonly #isolation: IsolationWatch;
   readonly #minReplicas = new MinReplicasReader();
-  /** Probes `ClusterView.outsider`. */
-  #outsider: Probe | null = null;
+  readonly #outsider: OutsiderWatch;
   #checks: readonly CheckConfig[] = [];
   #tracker: EvidenceTracker | null = null;
   #roster = new RosterTracker();
@@ -77,6 +80,10 @@ export class ClusterObserver {
   constructor(options: ObserverOptions) {
     this.#options = options;
     this.#isolation = new IsolationWatch(options);
+    this.#outsider = new OutsiderWatch(
+      (addr) =>
+        new Probe(new RedisDriver(this.#driverOptions(addr)), options.clock, options.onChange, () => null),
+    );
   }
 
   /** Probes all servers concurrently. @param deferredMs For how long the cycle has waited for its turn. */
@@ -91,7 +98,7 @@ export class ClusterObserver {
       Promise.all(
         [...this.#servers].map(([addr, server]) => server.probe.refresh(isSuspect(addr, server), waitedMs)),
       );
-    await this.#outsider?.refresh(false);
+    await this.#outsider.refresh();
     if ((await probeAll(deferredMs)).includes(true)) await probeAll(0);
     if (failoverPolicyOf(this.#options.replica.state, cluster).waitReplicas !== undefined)
       for (const { probe } of this.#servers.values()) probe.readFsyncPolicy();
@@ -113,7 +120,6 @@ export class ClusterObserver {
     const servers = withoutDuplicates(probed, [record?.to, inProgress?.to]).map((server) =>
       server.addr === record?.to ? this.#primaryView(server, probed) : server,
     );
-    const elsewhere = recordElsewhere(state, cluster);
     const mode = clusterConfig(state, cluster)?.failover ?? "manual";
     const wallMs = clock.wallMs();
     const policy = failoverPolicyOf(state, cluster);
@@ -133,9 +139,10 @@ export class ClusterObserver {
       retired,
       record,
       expiredRunId:
-        record === undefined ? (lastChange(state, cluster) ?? elsewhere)?.replication?.runId : undefined,
-      outsider:
-        elsewhere && this.#mayOutsiderWork() ? { addr: elsewhere.to, cluster: elsewhere.cluster } : undefined,
+        record === undefined
+          ? (lastChange(state, cluster) ?? recordElsewhere(state, cluster))?.replication?.runId
+          : undefined,
+      outsider: this.#outsider.workingAt(clock.monotonicMs()),
       mayBeRestored: record !== undefined && mayPredateRestore(state, record),
       formerPrimary: formerPrimary(records),
       inProgress,
@@ -210,8 +217,7 @@ export class ClusterObserver {
   disconnect(): void {
     for (const { probe } of this.#servers.values()) probe.driver.close();
     this.#servers.clear();
-    this.#outsider?.driver.close();
-    this.#outsider = null;
+    this.#outsider.watch(undefined);
   }
 
   #primaryView(server: ServerView, servers: readonly ServerView[]): ServerView {
@@ -225,14 +231,6 @@ export class ClusterObserver {
       { dateOf: ({ reportedMs }) => reportedMs, countsWrites: true },
     );
     return this.#isolation.apply(primary, seenMs, { servers, evidence });
-  }
-
-  #mayOutsiderWork(): boolean {
-    if (this.#outsider === null) return false;
-    const { status, failure, probedMs } = this.#outsider.result;
-    if (status !== null) return status.role === "primary";
-    if (failure?.kind !== "silent") return failure?.kind !== "refused";
-    return this.#options.clock.monotonicMs() - probedMs < TIMING.dataWaitMs;
   }
 
   #hasSameBasis(): boolean {
@@ -389,16 +387,11 @@ export class ClusterObserver {
       probe.driver.close();
       this.#servers.delete(addr);
     }
-    const outsider = [recordElsewhere(replica.state, cluster)?.to].find(
-      (addr) => !addrs.includes(addr ?? ""),
-    );
-    if (outsider !== this.#outsider?.driver.addr) {
-      this.#outsider?.driver.close();
-      this.#outsider = outsider === undefined ? null : this.#probeOf(outsider, () => null);
-    }
+    const former = recordElsewhere(replica.state, cluster);
+    this.#outsider.watch(former === undefined || addrs.includes(former.to) ? undefined : former);
     for (const addr of addrs.filter((each) => !this.#servers.has(each))) {
       this.#servers.set(addr, {
-        probe: this.#probeOf(addr, (status) => this.#identify(addr, status)),
+        probe: this.#probeOf(addr),
         attempts: NO_ATTEMPTS,
         writableMs: null,
         absentReportMs: null,
@@ -408,18 +401,29 @@ export class ClusterObserver {
     }
   }
 
-  #probeOf(addr: string, identify: (status: ServerStatus) => ProbeFailure | null): Probe {
-    const { clock, connect, onChange } = this.#options;
-    const routes = (): Readonly<Record<string, string>> => this.#routes();
+  #probeOf(addr: string): Probe {
+    const { cluster, replica, clock, onChange, actingTerm, onTakeover } = this.#options;
+    const identify = (status: ServerStatus): ProbeFailure | null => this.#identify(addr, status);
     const driver = new RedisDriver({
-      addr,
-      checks: this.#checks,
-      clock,
-      connect,
-      timeoutMs: TIMING.commandMs,
-      routes,
+      ...this.#driverOptions(addr),
+      routes: () => this.#routes(),
+      leader: {
+        token: () => {
+          const term = actingTerm?.() ?? null;
+          return term === null
+            ? null
+            : { installation: replica.state.clusterId, term, node: nodeKey({ cluster, addr }) };
+        },
+        isNode: (status) => identify(status) === null,
+        onTakeover,
+      },
     });
     return new Probe(driver, clock, onChange, identify);
+  }
+
+  #driverOptions(addr: string): DriverOptions {
+    const { clock, connect } = this.#options;
+    return { addr, checks: this.#checks, clock, connect, timeoutMs: TIMING.commandMs };
   }
 }
 

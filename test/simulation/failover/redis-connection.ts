@@ -103,11 +103,13 @@ export class SimulatedRedisConnection implements RedisSocket {
       isBlocked: false,
       queue: [],
       reply: (reply) => this.#toClient(() => this.#deliverReply(reply)),
-      hangUp: () =>
+      hangUp: () => {
+        session.isClosed = true;
         this.#toClient(() => {
           this.isClosedByServer = !this.isEnded;
           this.#onConnectionLost();
-        }),
+        });
+      },
       isAbandoned: () => this.isEnded,
     };
     this.#accepted = { redis, session };

@@ -2,12 +2,12 @@
  * Finds a primary that works for its own host only, such as behind a new firewall rule. Its agent and a leader on its
  * host cannot tell, so the coordinators are asked to connect to it whenever no replica shows that it works.
  */
-import type { Clock } from "../../../common/async/clock.js";
-import { TIMING } from "../../../common/model/redis/failover-timing.js";
-import type { CoordinatorProber } from "../readiness/coordinator-checks.js";
-import { isFreshAt } from "./leases/agent-reports.js";
-import type { ReplicationEvidence } from "../../../coordinator/state/failover/model.js";
-import type { ServerView } from "./view.js";
+import type { Clock } from "../../../../common/async/clock.js";
+import { TIMING } from "../../../../common/model/redis/failover-timing.js";
+import type { CoordinatorProber } from "../../readiness/coordinator-checks.js";
+import { isFreshAt } from "../leases/agent-reports.js";
+import type { ReplicationEvidence } from "../../../../coordinator/state/failover/model.js";
+import type { ServerView } from "../view.js";
 
 export type IsolationOptions = {
   readonly cluster: string;

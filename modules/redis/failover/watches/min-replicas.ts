@@ -1,8 +1,8 @@
 /** Reads `min-replicas-to-write`, with which a primary stops accepting writes by itself once it has lost its replicas. */
-import { TIMING } from "../../../common/model/redis/failover-timing.js";
-import type { ReplicationEvidence } from "../../../coordinator/state/failover/model.js";
-import type { RedisDriver } from "../client/driver.js";
-import type { ClusterView, LiveServer } from "./view.js";
+import { TIMING } from "../../../../common/model/redis/failover-timing.js";
+import type { ReplicationEvidence } from "../../../../coordinator/state/failover/model.js";
+import type { RedisDriver } from "../../client/driver.js";
+import type { ClusterView, LiveServer } from "../view.js";
 
 type Settings = NonNullable<ReplicationEvidence["minReplicas"]>;
 

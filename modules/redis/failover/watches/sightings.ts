@@ -1,8 +1,8 @@
 /** What the replicas and their agents show about a primary, whether or not the leader reaches it. Pure. */
-import type { ReplicationEvidence } from "../../../coordinator/state/failover/model.js";
-import { hasCurrentId } from "./datasets/lineage.js";
-import { isFreshAt } from "./leases/agent-reports.js";
-import type { AgentView, ClusterView, ServerView } from "./view.js";
+import type { ReplicationEvidence } from "../../../../coordinator/state/failover/model.js";
+import { hasCurrentId } from "../datasets/lineage.js";
+import { isFreshAt } from "../leases/agent-reports.js";
+import type { AgentView, ClusterView, ServerView } from "../view.js";
 
 /** A primary is not silent while the agent of a replica sees its process as a primary, or a replica receives its writes. */
 export function withSightings(
