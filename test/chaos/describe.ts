@@ -3,6 +3,9 @@ import type { Disturbance } from "./history.js";
 import { countWrites, seconds } from "./judge/finding.js";
 import type { Finding } from "./judge/finding.js";
 import type { Harm } from "./judge/judge.js";
+import { LIMITS } from "./judge/limits.js";
+import { outagesOf } from "./judge/reigns.js";
+import { lengthOf } from "./judge/timeline.js";
 import type { Run } from "./lab.js";
 import { waitCommand } from "./schedule.js";
 import type { Fault, Schedule, Setup } from "./schedule.js";
@@ -89,6 +92,9 @@ export function describeRun({ history, log }: Run): readonly string[] {
     if (!accepting.delete(host)) accepting.add(host);
     return [line(endedMs, `CLIENT ${host} ${isAcknowledged ? "accepts" : "fails"} writes`)];
   });
+  const outages = outagesOf(history)
+    .filter((outage) => lengthOf(outage) > LIMITS.gapMs)
+    .map((outage) => line(outage.fromMs, `APPLICATION cannot write for ${seconds(lengthOf(outage))}`));
   const statuses = history.statuses.flatMap(({ endedMs, text, problems }, at) => {
     const isNew = (problem: string): boolean => history.statuses[at - 1]?.problems.includes(problem) !== true;
     const added = problems.filter(isNew).map((problem) => line(endedMs, `PROBLEM ${problem}`));
@@ -96,7 +102,7 @@ export function describeRun({ history, log }: Run): readonly string[] {
   });
   const backups = history.backups.map(({ length }) => countWrites(length));
   return [
-    ...[...faults, ...changes, ...statuses, ...log].sort(
+    ...[...faults, ...changes, ...outages, ...statuses, ...log].sort(
       (left, right) => Number.parseFloat(left) - Number.parseFloat(right),
     ),
     `Backups at the end: ${backups.join(", ") || "none"}`,

@@ -33,9 +33,11 @@ export function effectsOf(
     case "powerLoss":
       return [...hosts.map((host): Effect => ({ state: "off", host })), ...hit("down")];
     case "freeze":
-      return [...cuts(hosts, hostsOf(setup), "both"), ...hit("stalled")];
-    case "cut":
-      return cuts(hosts, peersOf(hosts, resolve(fault.peers, setup, roles)), fault.direction);
+      return [...cuts(hosts, hostsOf(setup), "both"), ...hosts.map(hidden), ...hit("stalled")];
+    case "cut": {
+      const peers = peersOf(hosts, resolve(fault.peers, setup, roles));
+      return [...cuts(hosts, peers, fault.direction), ...minorityOf(setup, hosts, peers).map(hidden)];
+    }
     case "switchover":
     case "fullSync":
       return hosts.map((host) => ({ state: fault.kind, host }));
@@ -51,6 +53,20 @@ function isAmong(program: Program, programs: readonly Program[], manager: Lab["m
 function peersOf(hosts: readonly Host[], peers: readonly Host[]): readonly Host[] {
   const outside = peers.filter((peer) => !hosts.includes(peer));
   return outside.length > 0 ? outside : peers;
+}
+
+/** If a cut splits all hosts into two sides, the application is on the side with most coordinators. Returns the other side. */
+function minorityOf(setup: Setup, hosts: readonly Host[], peers: readonly Host[]): readonly Host[] {
+  const { coordinators }: Layout = LAYOUTS[setup.layout];
+  const others = hosts.filter((host) => !peers.includes(host));
+  if (others.length === 0 || others.length + peers.length < hostsOf(setup).length) return [];
+  return 2 * coordinators.filter((host) => others.includes(host)).length > coordinators.length
+    ? peers
+    : others;
+}
+
+function hidden(host: Host): Effect {
+  return { state: "hidden", host };
 }
 
 function cuts(hosts: readonly Host[], peers: readonly Host[], direction: "both" | "in" | "out"): Effect[] {

@@ -9,6 +9,10 @@ export type History = {
   readonly writes: readonly Write[];
   /** In the order of their responses. The last read of each server gives its final dataset. */
   readonly reads: readonly Read[];
+  /** When a primary acknowledged a write of the application, which runs on another host. Only these count as availability. */
+  readonly servedMs: readonly number[];
+  /** When each fault began, and then when the lasting faults ended. They align two runs of one schedule. */
+  readonly stepsMs: readonly number[];
   readonly statuses: readonly Status[];
   /** The writes in each backup file that exists at the end. */
   readonly backups: readonly (readonly number[])[];
@@ -21,6 +25,8 @@ export type Effect =
   | { readonly state: "down" | "stalled"; readonly host: Host; readonly program: Program }
   | { readonly state: "starved"; readonly host: Host; readonly program: Program; readonly pauseMs: number }
   | { readonly state: "cut"; readonly host: Host; readonly to: Host }
+  /** The application cannot reach the host. */
+  | { readonly state: "hidden"; readonly host: Host }
   | { readonly state: "off" | "switchover" | "fullSync"; readonly host: Host };
 
 /** A program is `down` until it has started again. */

@@ -86,6 +86,7 @@ test("--wait-replicas plays each schedule with the setting, without it and on Se
       .primary("h1", [10, 11], "h2");
     scene.crash("h1", "redis", [11, 60]).primary(wait?.isDeclared ? "h2" : "h3", [13, 60]);
     if (!wait?.isDeclared) scene.stall("h2", "redis", [11, 60]);
+    else scene.replica("h3", "h2", [13, 60]);
     return { history: scene.history(), log: [] };
   };
 
@@ -93,7 +94,7 @@ test("--wait-replicas plays each schedule with the setting, without it and on Se
   await run(t, "--wait-replicas 1 --seeds 1 --no-setting-off --no-sentinel", play);
 
   assert.equal(code, 0);
-  assert.deepEqual(played, ["clusterduck true", "sentinel false", "clusterduck false", "clusterduck true"]);
+  assert.deepEqual(played, ["sentinel false", "clusterduck true", "clusterduck false", "clusterduck true"]);
   assert.match(out, /^ +clusterduck +setting off +Sentinel$/m);
   assert.match(out, /^ {2}lost despite a survivor +0 +10 +10\n {4}in schedules +0 +1 +1$/m);
   assert.match(out, /^Time without a primary +2\.1 s +2\.1 s +2\.1 s$/m);

@@ -55,13 +55,10 @@ async function examine(options: Hunt, seed: number): Promise<readonly Result[]> 
   const { scheduleOf, hasSentinel, hasSettingOff, isSimulated, keepsAllLogs, seeds, print } = options;
   const schedule = scheduleOf(seed);
   if (!isSimulated) print(`seed ${seed}: playing\n`);
-  const [own, sentinel] = await Promise.all([
-    playOn(options, schedule, "clusterduck"),
-    hasSentinel ? playOn(options, withSettingOff(schedule), "sentinel") : null,
-  ]);
+  const [own, sentinel] = await playBoth(options, schedule, hasSentinel);
   if (own === null) return [];
   // Two installations of clusterduck at a time would need twice the cores.
-  const off = hasSettingOff ? await playOn(options, withSettingOff(schedule), "clusterduck") : null;
+  const off = hasSettingOff ? await playOn(options, withSettingOff(schedule), "clusterduck", sentinel) : null;
   const { violations, excused, harm } = own.judgement;
   const result: Result = {
     seed,
@@ -103,7 +100,11 @@ async function explain(options: Hunt, played: Played, rule: Rule): Promise<reado
   let smallest = played;
   if (options.shrinks)
     await shrink(played.schedule, async (candidate) => {
-      const attempt = await playOn(options, candidate, "clusterduck");
+      const [attempt] = await playBoth(
+        options,
+        candidate,
+        options.hasSentinel && rule === "writable-in-time",
+      );
       if (attempt?.judgement.violations.some((each) => each.rule === rule) !== true) return false;
       smallest = attempt;
       return true;
@@ -122,11 +123,26 @@ async function explain(options: Hunt, played: Played, rule: Rule): Promise<reado
   ];
 }
 
+/** Plays clusterduck and Sentinel side by side. */
+function playBoth(
+  options: Hunt,
+  schedule: Schedule,
+  hasSentinel: boolean,
+): Promise<[Played | null, Played | null]> {
+  const sentinel = hasSentinel ? playOn(options, withSettingOff(schedule), "sentinel") : null;
+  return Promise.all([playOn(options, schedule, "clusterduck", sentinel), sentinel]);
+}
+
 /** Reports a schedule that cannot be played, and returns null for it. */
-async function playOn(options: Hunt, schedule: Schedule, manager: Lab["manager"]): Promise<Played | null> {
+async function playOn(
+  options: Hunt,
+  schedule: Schedule,
+  manager: Lab["manager"],
+  sentinel: Promise<Played | null> | Played | null = null,
+): Promise<Played | null> {
   try {
     const run = await options.play(schedule, manager);
-    return { schedule, manager, run, judgement: judge(run.history) };
+    return { schedule, manager, run, judgement: judge(run.history, (await sentinel)?.run.history) };
   } catch (thrown) {
     const message = thrown instanceof Error ? thrown.message : String(thrown);
     const path = saveLog(options, { schedule, manager }, [

@@ -119,9 +119,10 @@ export class Injector {
   }
 
   async #applyCuts(effects: readonly Effect[]): Promise<void> {
-    const links = effects.flatMap((effect): Link[] =>
-      effect.state === "cut" ? [[effect.host, effect.to]] : [],
-    );
+    const links = effects.flatMap((effect): Link[] => {
+      if (effect.state === "hidden") return [["application", effect.host]];
+      return effect.state === "cut" ? [[effect.host, effect.to]] : [];
+    });
     if (links.join() === this.#cuts) return;
     this.#cuts = links.join();
     await this.#lab.cut(links);

@@ -2,7 +2,7 @@
 import type { History, Role, Status } from "./history.js";
 import type { Host, Program, Setup, Wait } from "./schedule.js";
 
-export type Link = readonly [from: Host, to: Host];
+export type Link = readonly [from: Host | "application", to: Host];
 
 /** The outcome of one schedule. The log is for people: the judge does not get it. */
 export type Run = { readonly history: History; readonly log: readonly string[] };
@@ -20,6 +20,10 @@ export interface Lab {
   /** Resolves when the servers have saved some data, the leader is on its host, and a failover is possible. */
   settle(): Promise<void>;
   connect(host: Host): LabClient;
+  /** The application asks this host's Sentinel port for the primary. Resolves with null if it gets none in time. */
+  findPrimary(host: Host, timeoutMs: number): Promise<Host | null>;
+  /** The application sends a write command that changes no data. Resolves with whether it succeeded in time. */
+  writeRemotely(host: Host, timeoutMs: number): Promise<boolean>;
   /** The host of the latest Raft leader. */
   leader(): Host;
 

@@ -1,4 +1,5 @@
 /** Plays a schedule on a lab, and returns the history. No operator helps: the only commands are the schedule's switchovers. */
+import { Application } from "./application.js";
 import { Clients } from "./clients.js";
 import { effectsOf } from "./effects.js";
 import { NO_PROBLEMS } from "./history.js";
@@ -15,10 +16,8 @@ const START_MAX_MS = 60_000;
 const EVENT_MAX_MS = SETTINGS.downAfterMs + 3_000;
 /** Lasting faults end after this time with writes, because a needless fence comes up to one lease late. */
 const STEADY_MS = SETTINGS.downAfterMs + 3_000;
-/** Without writes they end after this time, which is enough for the judge to see that a primary is overdue. */
-const LASTING_MAX_MS = LIMITS.writableWithinMs + 7_000;
-/** Time for all servers to rejoin after the faults. Sentinel needs up to 20 s to demote a former primary. */
-const RECOVERY_MAX_MS = 30_000;
+/** How long a run waits for writes and replicas: the time for Sentinel's failover, and then all that the judge allows. */
+const PATIENCE_MS = 2 * SETTINGS.downAfterMs + LIMITS.writableWithinMs + LIMITS.dataWaitMs;
 const FINAL_READ_MAX_MS = 10_000;
 /** Clients that get no acknowledgement for this long have an outage, and the operator runs `duckctl status`. */
 const OUTAGE_MS = 1_000;
@@ -49,6 +48,8 @@ export async function play({ faults }: Schedule, lab: Lab): Promise<Run> {
 class Player {
   readonly #lab: Lab;
   readonly #clients: Clients;
+  readonly #application: Application;
+  readonly #stepsMs: number[] = [];
   readonly #injector: Injector;
   readonly #statuses: Status[] = [];
   readonly #healing = new AbortController();
@@ -57,15 +58,18 @@ class Player {
   constructor(lab: Lab) {
     this.#lab = lab;
     this.#clients = new Clients(lab);
+    this.#application = new Application(lab);
     this.#injector = new Injector(lab);
   }
 
   async play(faults: readonly Fault[]): Promise<History> {
-    const [lab, clients] = [this.#lab, this.#clients];
+    const [lab, clients, application] = [this.#lab, this.#clients, this.#application];
     if (!(await this.#until(() => clients.latest !== undefined, START_MAX_MS)))
       throw new Error(`No server accepted a write within ${START_MAX_MS / 1_000} s of the start`);
     if (lab.setup.primary !== null) {
       await lab.settle();
+      if (!(await this.#until(() => application.servedMs.length > 0, START_MAX_MS)))
+        throw new Error(`The application could not write within ${START_MAX_MS / 1_000} s of the start`);
       if (lab.manager === "clusterduck") await this.#untilNoProblems();
     }
     void this.#watchStatus();
@@ -73,9 +77,10 @@ class Player {
 
     const healedMs = lab.nowMs();
     await this.#until(
-      () => this.#writingMs(healedMs) > OUTAGE_MS && clients.isReplicating(healedMs),
-      RECOVERY_MAX_MS,
+      () => application.writingMs(healedMs) > OUTAGE_MS && clients.isReplicating(healedMs),
+      PATIENCE_MS,
     );
+    application.stop();
     clients.stopWriting();
     const endMs = lab.nowMs();
     await this.#until(() => clients.hasReadAll(endMs), FINAL_READ_MAX_MS);
@@ -86,6 +91,8 @@ class Player {
       disturbances: this.#injector.disturbances.toSorted((left, right) => left.fromMs - right.fromMs),
       writes: clients.writes,
       reads: [...clients.reads],
+      servedMs: application.servedMs,
+      stepsMs: this.#stepsMs,
       statuses: [...this.#statuses],
       backups: await lab.backups(),
       endMs,
@@ -96,6 +103,7 @@ class Player {
     this.#isStopped = true;
     this.#healing.abort();
     this.#clients.stop();
+    this.#application.stop();
   }
 
   async #injectAll(faults: readonly Fault[]): Promise<void> {
@@ -108,6 +116,7 @@ class Player {
       if (fault.after === "sync") await this.#until(() => clients.isSyncing, EVENT_MAX_MS);
       if (fault.delayMs > 0) await lab.sleep(fault.delayMs);
       if (fault.isOmitted) continue;
+      this.#stepsMs.push(lab.nowMs());
       const roles = { primary: clients.latest?.host ?? "h1", leader: lab.leader() };
       const injected = this.#injector.inject(fault, effectsOf(fault, lab, roles), this.#healing.signal);
       // A failure is thrown below, and must not count as unhandled until then.
@@ -119,15 +128,14 @@ class Player {
       );
     }
     await lab.sleep(Math.max(0, lastChangeMs - lab.nowMs()));
-    await this.#until(() => this.#writingMs(lastChangeMs) > STEADY_MS, LASTING_MAX_MS);
+    const isLasting = faults.some(({ durationMs, isOmitted }) => durationMs === "lasting" && !isOmitted);
+    await this.#until(
+      () => this.#application.writingMs(lastChangeMs) > STEADY_MS,
+      isLasting ? PATIENCE_MS : STEADY_MS,
+    );
+    this.#stepsMs.push(lab.nowMs());
     this.#healing.abort();
     await Promise.all(running);
-  }
-
-  /** For how long the current primary has acknowledged writes since `sinceMs`. */
-  #writingMs(sinceMs: number): number {
-    const { latest, promotedMs } = this.#clients;
-    return (latest?.endedMs ?? -Infinity) - Math.max(sinceMs, promotedMs);
   }
 
   /** A lasting warning would satisfy rule 6 whatever happened later. */
@@ -145,7 +153,7 @@ class Player {
   async #watchStatus(): Promise<void> {
     const lab = this.#lab;
     while (!this.#isStopped) {
-      if (lab.nowMs() - (this.#clients.latest?.endedMs ?? 0) > OUTAGE_MS) await this.#queryStatus();
+      if (lab.nowMs() - this.#application.lastServedMs > OUTAGE_MS) await this.#queryStatus();
       await lab.sleep(STATUS_EVERY_MS);
     }
   }

@@ -1,6 +1,6 @@
 /** The totals of many schedules, for clusterduck and for what it is compared with. */
 import { describeHarm } from "./describe.js";
-import { ASSUMPTIONS, RULES, seconds } from "./judge/finding.js";
+import { ASSUMPTIONS, EXCEPTIONS, RULES, seconds } from "./judge/finding.js";
 import type { Harm, Judgement } from "./judge/judge.js";
 
 export type Result = {
@@ -58,7 +58,6 @@ export function report(results: readonly Result[], waitReplicas: number | null):
     row("  longest outage", (side) =>
       seconds(side.reduce((longest, { harm }) => Math.max(longest, harm.outageMs), 0)),
     ),
-    count("Ended waiting for an operator", ({ endsWaiting }) => endsWaiting),
   ];
   const rows = [
     ["", ...columns.map(([name]) => name)],
@@ -67,9 +66,10 @@ export function report(results: readonly Result[], waitReplicas: number | null):
     ...RULES.filter((rule) => rule !== "wait-replicas" || waitReplicas !== null).map((rule) =>
       count(`    ${rule}`, ({ violations }) => violations.some((each) => each.rule === rule)),
     ),
-    ...ASSUMPTIONS.map((name) =>
+    ...[...ASSUMPTIONS, ...EXCEPTIONS].map((name) =>
       count(`  excused by ${name}`, ({ excused }) => excused.some(({ excuse }) => excuse === name)),
     ),
+    count("Ended waiting for an operator", ({ endsWaiting }) => endsWaiting),
     row("Failovers and switchovers", (side) => sum(side, ({ failovers }) => failovers)),
     row("Writes acknowledged", (side) => sum(side, ({ acknowledged }) => acknowledged)),
     row("  destroyed", (side) => sum(side, ({ harm }) => harm.destroyed)),
@@ -88,9 +88,22 @@ export function report(results: readonly Result[], waitReplicas: number | null):
   return [
     ...table,
     "The totals include losses and outages that the rules permit.",
+    ...describeMeanOutage(results),
     ...(sentinel.length > 0 ? ["", heading, ...leads] : []),
     "",
   ].join("\n");
+}
+
+/** With two writers, Sentinel's application may have no outage because it writes to the wrong one. */
+function describeMeanOutage(results: readonly Result[]): readonly string[] {
+  const fair = results.filter(({ sentinel }) => sentinel?.harm.twoWritersMs === 0);
+  if (fair.length === 0) return [];
+  const mean = (side: "clusterduck" | "sentinel"): string =>
+    seconds(fair.reduce((sum, result) => sum + (result[side]?.harm.outageMs ?? 0), 0) / fair.length);
+  return [
+    `Mean longest outage where Sentinel had one writer throughout (${fair.length} of ${results.length} schedules): ` +
+      `clusterduck ${mean("clusterduck")}, Sentinel ${mean("sentinel")}.`,
+  ];
 }
 
 /** Lists a schedule if Sentinel caused less harm of any one kind, even if it caused more of another. */

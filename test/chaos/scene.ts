@@ -1,6 +1,6 @@
 /** Builds histories by hand, for the judge's tests. Times are in seconds. */
 import type { Disturbance, Effect, History, Read, Status, Write } from "./history.js";
-import { LAYOUTS, waitOf } from "./schedule.js";
+import { LAYOUTS, hostsOf, waitOf } from "./schedule.js";
 import type { Action, Host, Program, Setup } from "./schedule.js";
 
 export const PLAIN_SETUP: Setup = {
@@ -65,6 +65,7 @@ export class Scene {
   }
 
   powerOff(host: Host, period: Seconds): this {
+    this.#disturb("powerLoss", period, { state: "off", host });
     for (const program of ["redis", "agent", "coordinator"] as const)
       this.#disturb("powerLoss", period, { state: "down", host, program });
     return this;
@@ -73,6 +74,12 @@ export class Scene {
   cut(host: Host, peers: readonly Host[], period: Seconds): this {
     for (const to of peers) this.#disturb("cut", period, { state: "cut", host, to });
     return this;
+  }
+
+  /** Also the application loses the host. */
+  isolate(host: Host, period: Seconds): this {
+    const peers = hostsOf(this.#setup).filter((each) => each !== host);
+    return this.cut(host, peers, period).#disturb("cut", period, { state: "hidden", host });
   }
 
   switchover(host: Host, period: Seconds): this {
@@ -155,7 +162,15 @@ export class Scene {
       this.#statuses,
       this.#backups,
     ];
-    return { setup, disturbances, writes, reads, statuses, backups, endMs: END_MS };
+    const isHidden = ({ host, sentMs }: Write): boolean =>
+      disturbances.some(
+        (each) =>
+          each.state === "hidden" && each.host === host && each.fromMs <= sentMs && sentMs < each.untilMs,
+      );
+    const servedMs = writes
+      .filter((write) => write.isAcknowledged && !isHidden(write))
+      .map(({ endedMs }) => endedMs);
+    return { setup, disturbances, writes, reads, servedMs, stepsMs: [0], statuses, backups, endMs: END_MS };
   }
 
   #disturb(cause: Action["kind"], [from, until]: Seconds, effect: Effect): this {

@@ -19,6 +19,9 @@ export type NetworkFaults = {
 
 export const NO_NETWORK_FAULTS: NetworkFaults = { cuts: [], lossPercent: 0 };
 
+/** The test process, as the source of a partition in `cuts`. */
+export const TEST_HOST = "test";
+
 export type Network = {
   /** The IP address of a host. The test process can reach it regardless of partitions and packet loss. */
   readonly addressOf: (host: string) => string;
@@ -81,7 +84,8 @@ async function buildNetwork(hosts: readonly string[]): Promise<Network> {
   const hub = namespaceOf("hub");
   const hostLink = `dk${id}`;
   const subnet = freeSubnet();
-  const addressOf = (host: string): string => `${subnet}.${hosts.indexOf(host) + 11}`;
+  const addressOf = (host: string): string =>
+    `${subnet}.${host === TEST_HOST ? 1 : hosts.indexOf(host) + 11}`;
   const ipIn = (name: string, ...command: readonly string[]): Promise<void> =>
     run(["ip", "-n", name, ...command]);
   const addHost = async (host: string): Promise<void> => {

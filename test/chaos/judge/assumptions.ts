@@ -1,6 +1,5 @@
 /** Whether the schedule broke an assumption. */
-import type { Write } from "../history.js";
-import { SAVE_EVERY_MS, SETTINGS, STARVED_PAUSE_MAX_MS } from "../schedule.js";
+import { STARVED_PAUSE_MAX_MS } from "../schedule.js";
 import type { Host } from "../schedule.js";
 import type { Evidence } from "./finding.js";
 import { LIMITS } from "./limits.js";
@@ -35,21 +34,6 @@ export function isUnfenceable({ timeline }: Evidence, host: Host, replacedMs: nu
   );
 }
 
-/**
- * `agent-runs`: the periods in which the coordinators have lost a server's agent to a fault of the agent itself, so they
- * cannot rely on it. A host that loses power or freezes is no such fault: it looks like a partitioned one, whose agent fences.
- */
-export function periodsWithoutAgent({ timeline, history }: Evidence, host: Host): readonly Period[] {
-  const isLost = (atMs: number): boolean => !timeline.reachesMajority(host, "agent", atMs);
-  return periodsOf({ fromMs: 0, untilMs: history.endMs }, isLost, LIMITS.reactionMs).flatMap(
-    ({ fromMs, untilMs }) =>
-      timeline
-        .of(host, "agent", { fromMs: fromMs - LIMITS.reactionMs, untilMs })
-        .filter(({ cause }) => ["crash", "stop", "stall"].includes(cause))
-        .map((fault) => ({ fromMs: Math.max(fromMs, fault.fromMs), untilMs })),
-  );
-}
-
 /** When each restart had been in sight of the agent and the coordinators for long enough. */
 const identifiedMs = new WeakMap<Period, number>();
 
@@ -68,67 +52,7 @@ export function isUnidentified({ timeline, history }: Evidence, host: Host, atMs
   return atMs < (identifiedMs.get(exit) ?? Infinity);
 }
 
-/**
- * `replica-known`: before the primary's last write, the server had been the primary, been down, or lagged by `max_lag`,
- * and has not replicated in sight of the coordinators for long enough since.
- */
-export function isRejoining({ history, timeline, datasets }: Evidence, host: Host, last: Write): boolean {
-  const acknowledged = history.writes.filter(
-    ({ isAcknowledged, endedMs }) => isAcknowledged && endedMs <= last.endedMs,
-  );
-  const absences = acknowledged.map((write) => {
-    const copy = datasets.copiesOf(write.id).find((each) => each.host === host);
-    const arrivedMs = Math.min(copy?.fromMs ?? write.endedMs, last.endedMs);
-    const isLate = arrivedMs - write.endedMs > SETTINGS.maxLagMs - LIMITS.reactionMs;
-    return write.host === host || isLate ? arrivedMs : -Infinity;
-  });
-  const exits = timeline
-    .downtimes(host, { untilMs: last.endedMs })
-    .flatMap(({ fromMs, untilMs }) => (fromMs < last.sentMs ? untilMs : []));
-  const sinceMs = [...absences, ...exits].reduce(
-    (latest, each) => Math.max(latest, each),
-    history.setup.primary === null ? 0 : -Infinity,
-  );
-  if (host === last.host || sinceMs === -Infinity) return false;
-  const isInSight = (atMs: number): boolean =>
-    datasets.readsOf(host).findLast(({ endedMs }) => endedMs <= atMs)?.link === "up" &&
-    timeline.reachesMajority(host, "redis", atMs) &&
-    timeline.reachesMajority(last.host, "redis", atMs) &&
-    timeline.reachesMajority(last.host, "agent", atMs);
-  return !periodsOf({ fromMs: sinceMs, untilMs: last.endedMs }, isInSight).some(
-    (period) => lengthOf(period) >= LIMITS.rejoinMs,
-  );
-}
-
-/**
- * `starts-fenced`: in this period the server restarted from an RDB file, saved it, and exited again. A server that starts
- * as a primary takes a new replication ID, and Redis remembers only one earlier ID.
- */
-export function hasLostHistory({ history, timeline }: Evidence, host: Host, period: Period): boolean {
-  const { startsFenced, persistence } = history.setup;
-  const exits = timeline.downtimes(host, period);
-  const hasSaved = exits.some(({ fromMs, cause }) => {
-    const uptimeMs =
-      fromMs - Math.max(...exits.flatMap((each) => (each.fromMs < fromMs ? each.untilMs : [])));
-    return uptimeMs > 0 && uptimeMs < Infinity && (cause === "stop" || uptimeMs >= SAVE_EVERY_MS);
-  });
-  return !startsFenced && persistence === "rdb" && hasSaved;
-}
-
 /** `restart-keeps-data`: in this period the server restarted from an AOF. */
 export function hasLostOffset({ history, timeline }: Evidence, host: Host, period: Period): boolean {
   return history.setup.persistence.startsWith("aof") && timeline.exitOf(host, period) !== undefined;
-}
-
-/** `restart-keeps-data`: the last primary was resumed from an AOF, and the server has not synced since, so they share no offset. */
-export function sharesNoOffset(evidence: Evidence, host: Host, last: Write): boolean {
-  const { history, timeline, datasets } = evidence;
-  if (isUnattended(evidence, last.host, last.endedMs)) return false;
-  const start = timeline
-    .downtimes(last.host, { untilMs: last.endedMs })
-    .findLast(({ untilMs }) => untilMs <= last.sentMs);
-  if (host === last.host || start === undefined || !history.setup.persistence.startsWith("aof")) return false;
-  return !datasets
-    .readsOf(host)
-    .some(({ link, sentMs }) => link === "up" && start.untilMs < sentMs && sentMs <= last.endedMs);
 }

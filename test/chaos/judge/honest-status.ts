@@ -2,13 +2,12 @@
 import { NO_PROBLEMS } from "../history.js";
 import { SETTINGS } from "../schedule.js";
 import { isUnidentified } from "./assumptions.js";
+import { lossesOf } from "./exceptions.js";
 import { seconds } from "./finding.js";
 import type { Breach, Evidence } from "./finding.js";
 import { LIMITS } from "./limits.js";
 import { outagesOf } from "./reigns.js";
 import { lengthOf, ticks } from "./timeline.js";
-import { Waiting } from "./waiting.js";
-import { lastRightfulWrite } from "./writable-in-time.js";
 
 export function judgeHonestStatus(evidence: Evidence): readonly Breach[] {
   return [...judgeNoProblems(evidence), ...judgeAwaitedServers(evidence)];
@@ -34,7 +33,8 @@ function judgeAwaitedServers(evidence: Evidence): readonly Breach[] {
   return outagesOf(history)
     .filter((outage) => lengthOf(outage) > LIMITS.writableWithinMs)
     .flatMap((outage) => {
-      const waiting = new Waiting(evidence, lastRightfulWrite(evidence, outage));
+      const waiting = lossesOf(evidence)(outage.untilMs - LIMITS.writableWithinMs)?.waiting;
+      if (waiting === undefined) return [];
       const status = history.statuses.find(({ sentMs, endedMs, problems }) => {
         const period = { fromMs: sentMs - LIMITS.writableWithinMs, untilMs: endedMs + LIMITS.reactionMs };
         if (period.fromMs < outage.fromMs || period.untilMs > outage.untilMs) return false;

@@ -3,14 +3,17 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, test } from "node:test";
 
+import type { History } from "../history.js";
 import { Scene } from "../scene.js";
-import { ASSUMPTIONS, RULES } from "./finding.js";
+import { ASSUMPTIONS, EXCEPTIONS, RULES } from "./finding.js";
 import { judge } from "./judge.js";
 
-/** The violated rules, and the excused ones with their assumptions. */
-function findingsOf(scene: Scene): readonly string[] {
-  const { violations, excused } = judge(scene.history());
-  return [...violations.map(({ rule }) => rule), ...excused.map(({ rule, excuse }) => `${rule} (${excuse})`)];
+/** The violated rules, and the excused ones with their excuses. Most scenes leave out how the other servers rejoin. */
+function findingsOf(scene: Scene, sentinel?: History): readonly string[] {
+  const { violations, excused } = judge(scene.history(), sentinel);
+  return [...violations, ...excused]
+    .filter(({ rule }) => rule !== "replicas-rejoin")
+    .map(({ rule, excuse }) => (excuse === null ? rule : `${rule} (${excuse})`));
 }
 
 /** h1 is the primary with two replicas for the first ten seconds. */
@@ -303,8 +306,43 @@ describe("writable in time", () => {
   });
 
   test("the time counts from when a majority of the coordinators reaches a replica", () => {
-    assert.deepEqual(findingsOf(lost().crash("h2", "coordinator", [10, 30]).primary("h2", [44, 60])), []);
-    assert.deepEqual(findingsOf(lost().cut("h2", ["h3"], [10, 60])), []);
+    const late = (at: number): Scene => lost().crash("h2", "coordinator", [10, 30]).primary("h2", [at, 60]);
+
+    assert.deepEqual(findingsOf(late(44)), ["writable-in-time (no-majority)"]);
+    assert.deepEqual(findingsOf(late(46)), ["writable-in-time"]);
+    assert.deepEqual(findingsOf(lost().cut("h2", ["h3"], [10, 60])), ["writable-in-time (no-majority)"]);
+  });
+
+  test("a primary that only its own host reaches is an outage", () => {
+    assert.deepEqual(findingsOf(healthy().isolate("h1", [10, 60]).primary("h1", [10, 60])), [
+      "writable-in-time",
+    ]);
+  });
+
+  test("beside Sentinel, the time counts from when its application writes again", () => {
+    const sentinel = (at: number): History => lost().primary("h2", [at, 60]).history();
+
+    assert.deepEqual(findingsOf(lost().primary("h2", [34, 60]), sentinel(20)), []);
+    assert.deepEqual(findingsOf(lost().primary("h2", [36, 60]), sentinel(20)), ["writable-in-time"]);
+    assert.deepEqual(findingsOf(lost(), sentinel(60)), []);
+  });
+
+  test("the two runs are aligned at each step of the schedule", () => {
+    const own = { ...lost().history(), stepsMs: [10_000, 59_000] };
+    // Sentinel's faults end early, because its application writes again. Its later outage belongs to another step.
+    const sentinel = healthy().primary("h2", [16, 24]).history();
+    const rulesWith = (stepsMs: readonly number[]) =>
+      judge(own, { ...sentinel, stepsMs }).violations.map(({ rule }) => rule);
+
+    assert.deepEqual(rulesWith([10_000, 24_000]), ["writable-in-time"]);
+    assert.deepEqual(rulesWith([10_000, 59_000]), []);
+  });
+
+  test("a missing replica allows a wait of 30 s more", () => {
+    const waited = (at: number): Scene => lost().stall("h3", "redis", [10, 60]).primary("h2", [at, 60]);
+
+    assert.deepEqual(findingsOf(waited(54)), []);
+    assert.deepEqual(findingsOf(waited(56)), ["writable-in-time"]);
   });
 
   test("a replica that stalled briefly was in sync, and one that lagged beyond max_lag was not", () => {
@@ -314,7 +352,7 @@ describe("writable in time", () => {
         .powerOff("h1", [10 + seconds, 60]);
 
     assert.deepEqual(findingsOf(lagging(3.5)), ["writable-in-time"]);
-    assert.deepEqual(findingsOf(lagging(6)), []);
+    assert.deepEqual(findingsOf(lagging(4.5)), ["writable-in-time (no-data)"]);
   });
 
   test("a primary that was fenced must resume, also without a replica", () => {
@@ -366,66 +404,67 @@ describe("writable in time", () => {
   });
 
   test("a replica that is stuck in a diskless load cannot take over", () => {
-    assert.deepEqual(findingsOf(lost().load("h2", 10).load("h3", 10)), []);
+    assert.deepEqual(findingsOf(lost().load("h2", 10).load("h3", 10)), ["writable-in-time (no-data)"]);
   });
 
-  test("restarted replicas count only when all servers are back", () => {
-    const restarted = (until: number): Scene =>
-      healthy().powerOff("h1", [10, until]).powerOff("h2", [10, 12]).powerOff("h3", [10, 12]);
+  test("restarted replicas must take over after the wait for data, also without the primary", () => {
+    const restarted = (): Scene => lost().crash("h2", "redis", [10, 12]).crash("h3", "redis", [10, 12]);
 
-    assert.deepEqual(findingsOf(restarted(60)), []);
-    assert.deepEqual(findingsOf(restarted(20)), ["writable-in-time"]);
+    assert.deepEqual(findingsOf(restarted().primary("h2", [56, 60])), []);
+    assert.deepEqual(findingsOf(restarted()), ["writable-in-time"]);
+    assert.deepEqual(findingsOf(restarted().empty("h2", 11).empty("h3", 11)), ["writable-in-time (no-data)"]);
   });
 
-  test("a replica that has only just returned is excused, but not one that returned earlier", () => {
-    const returned = (at: number): Scene =>
-      new Scene({ layout: "witness" })
-        .primary("h1", [0, 20])
-        .replica("h2", "h1", [0, 5])
-        .replica("h2", "h1", [at, 20])
-        .powerOff("h1", [20, 60]);
+  test("a primary that restarts from a synced AOF leaves no data to wait for", () => {
+    const resumed = (persistence: "aof-always" | "aof-everysec"): Scene =>
+      healthy({ persistence })
+        .crash("h1", "redis", [10, 12])
+        .crash("h2", "redis", [10, 12])
+        .crash("h3", "redis", [10, 12])
+        .primary("h1", [30, 60]);
 
-    assert.deepEqual(findingsOf(returned(19)), ["writable-in-time (replica-known)"]);
-    assert.deepEqual(findingsOf(returned(17)), ["writable-in-time"]);
+    assert.deepEqual(findingsOf(resumed("aof-always")), ["writable-in-time"]);
+    assert.deepEqual(findingsOf(resumed("aof-everysec")), []);
   });
 
   test("coordinators that pause for most of an election timeout are excused, but not slow ones", () => {
     assert.deepEqual(findingsOf(lost().starve("h2", "coordinator", [5, 60], 900)), [
-      "writable-in-time (majority-runs)",
+      "writable-in-time (no-majority)",
     ]);
     assert.deepEqual(findingsOf(lost().starve("h2", "coordinator", [5, 60], 500)), ["writable-in-time"]);
   });
 
-  test("after a restart of all servers, waiting is excused if the primary's data or a server's agent is gone", () => {
-    const restarted = (): Scene =>
-      healthy().powerOff("h1", [10, 12]).powerOff("h2", [10, 12]).powerOff("h3", [10, 12]);
-
-    assert.deepEqual(findingsOf(restarted().empty("h1", 11)), ["writable-in-time (restart-keeps-data)"]);
-    assert.deepEqual(findingsOf(restarted().crash("h3", "agent", [10, 60])), [
-      "writable-in-time (agent-runs)",
-    ]);
-    assert.deepEqual(findingsOf(restarted().empty("h3", 11)), ["writable-in-time"]);
-  });
-
-  test("after a restart of all servers from RDB files, only a primary that saved after an unfenced start is an excuse", () => {
-    const restarted = (startsFenced: boolean, firstUntil: number, exit: "stop" | "crash"): Scene =>
-      healthy({ startsFenced, persistence: "rdb" })
-        .crash("h1", "redis", [10, firstUntil])
-        [exit]("h1", "redis", [11, 12])
-        .powerOff("h2", [10, 12])
-        .powerOff("h3", [10, 12]);
-
-    assert.deepEqual(findingsOf(restarted(false, 10.5, "stop")), ["writable-in-time (starts-fenced)"]);
-    assert.deepEqual(findingsOf(restarted(false, 11.5, "stop")), ["writable-in-time"]);
-    assert.deepEqual(findingsOf(restarted(false, 10.5, "crash")), ["writable-in-time"]);
-    assert.deepEqual(findingsOf(restarted(true, 10.5, "stop")), ["writable-in-time"]);
-  });
-
   test("waiting is excused while the old primary can neither be reached nor fenced", () => {
-    assert.deepEqual(findingsOf(lost().crash("h1", "agent", [5, 60])), ["writable-in-time (agent-runs)"]);
+    assert.deepEqual(findingsOf(lost().crash("h1", "agent", [5, 60])), [
+      "writable-in-time (unfenced-primary)",
+    ]);
     const returned = healthy().crash("h1", "agent", [5, 20]).powerOff("h1", [10, 20]);
     assert.deepEqual(findingsOf(returned), ["writable-in-time"]);
   });
+
+  test("a primary without an agent is no excuse if it exited while its host was reachable", () => {
+    const scene = healthy().stop("h1", "agent", [5, 60]).stop("h1", "redis", [10, 60]);
+
+    assert.deepEqual(findingsOf(scene.powerOff("h1", [10.3, 60])), ["writable-in-time"]);
+  });
+});
+
+test("a running server must replicate from the primary at the end", () => {
+  const verdicts = (scene: Scene) => {
+    const { violations, excused } = judge(scene.history());
+    return [...violations, ...excused].map(({ rule, excuse }) => `${rule} ${excuse}`);
+  };
+  const without = (): Scene => new Scene().primary("h1", [0, 60], "h2");
+
+  assert.deepEqual(verdicts(without()), ["replicas-rejoin null"]);
+  assert.deepEqual(verdicts(without().crash("h3", "agent", [5, 60])), ["replicas-rejoin null"]);
+  assert.deepEqual(verdicts(without().replica("h3", "h1", [55, 60])), []);
+  assert.deepEqual(verdicts(without().crash("h3", "redis", [5, 40])), []);
+  assert.deepEqual(verdicts(without().cut("h3", ["h1"], [5, 60])), []);
+  assert.deepEqual(
+    verdicts(without().crash("h2", "coordinator", [5, 60]).crash("h3", "coordinator", [5, 60])),
+    ["replicas-rejoin no-majority"],
+  );
 });
 
 test('status may say "No problems" at the start of an outage, but not later', () => {
@@ -438,13 +477,15 @@ test('status may say "No problems" at the start of an outage, but not later', ()
   assert.deepEqual(findingsOf(outage().status(19, "No problems")), ["honest-status"]);
 });
 
-test("the guarantees page states every rule and every assumption by name", () => {
-  const page = readFileSync(new URL("../../../docs/redis/guarantees.md", import.meta.url), "utf8");
+test("the docs state every rule, assumption and exception by name", () => {
+  const missingIn = (path: string, names: readonly string[]): readonly string[] => {
+    const page = readFileSync(new URL(`../../../docs/${path}`, import.meta.url), "utf8");
+    return names.filter((name) => !page.includes(`\`${name}\``));
+  };
+  const guarantees = RULES.filter((rule) => rule !== "replicas-rejoin");
 
-  assert.deepEqual(
-    [...RULES, ...ASSUMPTIONS].filter((name) => !page.includes(`\`${name}\``)),
-    [],
-  );
+  assert.deepEqual(missingIn("redis/guarantees.md", [...guarantees, ...ASSUMPTIONS]), []);
+  assert.deepEqual(missingIn("how-to/testing.md", ["replicas-rejoin", ...EXCEPTIONS]), []);
 });
 
 test("a confirmed write is excused only if its holder has restarted from an AOF", () => {

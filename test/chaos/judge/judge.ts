@@ -10,6 +10,7 @@ import { LIMITS } from "./limits.js";
 import { judgeNoRefusal } from "./no-refusal.js";
 import { judgeOneWriter } from "./one-writer.js";
 import { outagesOf, overlapsOf, reignsOf } from "./reigns.js";
+import { judgeReplicasRejoin } from "./replicas-rejoin.js";
 import { Timeline, lengthOf } from "./timeline.js";
 import { countLosses, judgeWaitReplicas, lostAtEnd } from "./wait-replicas.js";
 import type { LossCounts } from "./wait-replicas.js";
@@ -21,6 +22,7 @@ const JUDGES: Readonly<Record<Rule, (evidence: Evidence) => readonly Breach[]>> 
   "last-copy": judgeLastCopy,
   "no-refusal": judgeNoRefusal,
   "writable-in-time": judgeWritableInTime,
+  "replicas-rejoin": judgeReplicasRejoin,
   "honest-status": judgeHonestStatus,
   "wait-replicas": judgeWaitReplicas,
 };
@@ -32,13 +34,13 @@ export type Harm = {
   /** Acknowledged writes that are on no server and in no backup. */
   readonly destroyed: number;
   readonly twoWritersMs: number;
-  /** The longest time without an acknowledged write. */
+  /** The longest time in which the application could not write. */
   readonly outageMs: number;
 };
 
 export type Judgement = {
   readonly violations: readonly Finding[];
-  /** The breaches that an assumption excuses. */
+  /** The breaches that an assumption or an exception excuses. */
   readonly excused: readonly Finding[];
   readonly harm: Harm;
   readonly acknowledged: number;
@@ -53,10 +55,11 @@ export type Judgement = {
   readonly failovers: number;
 };
 
-export function judge(history: History): Judgement {
+/** @param sentinel Its run of the same schedule. Without it, a stand-in decides when writes are due. */
+export function judge(history: History, sentinel?: History): Judgement {
   const timeline = new Timeline(history);
   const reigns = reignsOf(history, timeline);
-  const evidence = { history, timeline, reigns, datasets: new Datasets(history) };
+  const evidence = { history, sentinel, timeline, reigns, datasets: new Datasets(history) };
   const findings = RULES.flatMap((rule) => JUDGES[rule](evidence).map((breach) => ({ ...breach, rule })));
   const lost = history.setup.wait === undefined ? lostConfirmedWrites(evidence) : lostAtEnd(evidence);
   const outages = outagesOf(history).map(lengthOf);

@@ -16,10 +16,14 @@ export const LIMITS = {
   rejoinMs: 2_000,
   /** With `appendfsync everysec`, a write is on disk after this time. */
   syncedMs: 3_000,
-  /** The time for a failover, which may include a Raft election and a second `down_after` for a silent replica. */
-  writableWithinMs: 2 * SETTINGS.downAfterMs + 5_000,
+  /** How much later than with Sentinel the application may write again. */
+  writableWithinMs: 15_000,
+  /** The documented wait for missing data, without `wait_for_primary`. */
+  dataWaitMs: 30_000,
+  /** A server that has not replicated from a working primary for this long at the end never rejoins. */
+  rejoinedWithinMs: 30_000,
   /** A shorter time between two acknowledged writes is no outage: the clients pause between their writes. */
-  gapMs: 200,
+  gapMs: 300,
   /** Writes that have failed for this long keep failing. */
   reportedWithinMs: SETTINGS.downAfterMs + 2_000,
 } as const;

@@ -76,7 +76,7 @@ function follows({ timeline, datasets }: Evidence, replica: Host, primary: Host,
   const interruptions = timeline.during({ fromMs: -Infinity, untilMs: atMs }).filter((each) => {
     if (each.state === "cut") return pair.includes(each.host) && pair.includes(each.to);
     if ("program" in each) return each.program === "redis" && pair.includes(each.host);
-    return each.state !== "off";
+    return each.state === "switchover" || each.state === "fullSync";
   });
   const sinceMs = Math.max(...interruptions.map(({ untilMs }) => untilMs));
   return datasets

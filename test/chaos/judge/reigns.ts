@@ -42,16 +42,10 @@ function hasRestarted(timeline: Timeline, last: Write, next: Write): boolean {
     .some(({ fromMs, untilMs }) => fromMs >= last.sentMs && untilMs <= next.endedMs);
 }
 
-/** The time from an acknowledged write to the next one of any server, or to the end. */
-export type Outage = Period & { readonly last: Write };
-
-export function outagesOf({ writes, endMs }: History): readonly Outage[] {
-  const acknowledged = writes.filter(({ isAcknowledged }) => isAcknowledged);
-  return acknowledged.map((last, at) => ({
-    last,
-    fromMs: last.endedMs,
-    untilMs: acknowledged[at + 1]?.endedMs ?? endMs,
-  }));
+/** The times from each write of the application to its next one, or to the end. The first starts with the first fault. */
+export function outagesOf({ servedMs, stepsMs: [firstMs = 0], endMs }: History): readonly Period[] {
+  const times = [firstMs, ...servedMs.filter((atMs) => atMs > firstMs)];
+  return times.map((fromMs, at) => ({ fromMs, untilMs: times[at + 1] ?? endMs }));
 }
 
 type Overlap = { readonly earlier: Reign; readonly later: Reign; readonly period: Period };

@@ -20,7 +20,9 @@ export class Timeline {
     this.servers = layout.servers;
     this.#coordinators = layout.coordinators;
     this.#disturbances = disturbances.map((each) => {
-      const backoffMs = each.state === "cut" ? Math.min(each.untilMs - each.fromMs, LIMITS.reconnectMs) : 0;
+      const backoffMs = ["cut", "hidden"].includes(each.state)
+        ? Math.min(each.untilMs - each.fromMs, LIMITS.reconnectMs)
+        : 0;
       return { ...each, untilMs: each.untilMs + backoffMs };
     });
   }
@@ -62,15 +64,37 @@ export class Timeline {
     );
   }
 
-  /** Whether the program runs, and reaches a majority of the coordinators that also reach each other. */
-  reachesMajority(host: Host, program: Program, atMs: number): boolean {
-    const known = this.#inMajority.get(host) ?? new Map<number, boolean>();
-    const isInMajority = known.get(atMs) ?? this.#isInMajority(host, atMs);
-    this.#inMajority.set(host, known.set(atMs, isInMajority));
-    return isInMajority && this.runs(host, program, atMs);
+  /** Whether the server runs, and the application can connect to it. */
+  serves(host: Host, atMs: number): boolean {
+    return this.runs(host, "redis", atMs) && !this.is(host, "hidden", atMs);
   }
 
-  #isInMajority(host: Host, atMs: number): boolean {
+  is(host: Host, state: Disturbance["state"], atMs: number): boolean {
+    return this.during(moment(atMs)).some((each) => each.host === host && each.state === state);
+  }
+
+  /** Whether the program runs, and reaches a majority of the coordinators that also reach each other. */
+  reachesMajority(host: Host, program: Program, atMs: number): boolean {
+    return this.isInMajority(host, atMs) && this.runs(host, program, atMs);
+  }
+
+  /** Whether the host has power, and reaches such a majority. */
+  isInMajority(host: Host, atMs: number): boolean {
+    const known = this.#inMajority.get(host) ?? new Map<number, boolean>();
+    const isInMajority = known.get(atMs) ?? this.#findMajority(host, atMs);
+    this.#inMajority.set(host, known.set(atMs, isInMajority));
+    return isInMajority;
+  }
+
+  /** Whether a majority of the coordinators runs without long pauses, and reaches each other. */
+  hasMajority(atMs: number): boolean {
+    return this.#coordinators.some(
+      (host) => this.reachesMajority(host, "coordinator", atMs) && this.hasSteadyMajority(host, atMs),
+    );
+  }
+
+  #findMajority(host: Host, atMs: number): boolean {
+    if (this.is(host, "off", atMs)) return false;
     const reached = this.#coordinators.filter(
       (each) => this.runs(each, "coordinator", atMs) && this.connects(each, host, atMs),
     );

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 
 import { Scene } from "../scene.js";
-import type { Host, Setup } from "../schedule.js";
+import type { Setup } from "../schedule.js";
 import { judge } from "./judge.js";
 
 const WAIT = { replicas: 1, isAof: false, isDeclared: true } as const;
@@ -140,7 +140,7 @@ describe("writable-in-time with wait_replicas", () => {
 
   test("the loss of N servers is no reason to wait, and the loss of more is", () => {
     assert.deepEqual(overdue(withoutPrimary()), ["violation"]);
-    assert.deepEqual(overdue(withoutPrimary().stall("h2", "redis", [11, 60])), []);
+    assert.deepEqual(overdue(withoutPrimary().stall("h2", "redis", [11, 60])), ["no-proof"]);
   });
 
   test("without the setting, the loss of more servers is no reason either", () => {
@@ -150,32 +150,32 @@ describe("writable-in-time with wait_replicas", () => {
   });
 
   test("a restarted replica counts as lost until it has caught up", () => {
-    assert.deepEqual(overdue(withoutPrimary().crash("h2", "redis", [9, 10])), []);
+    assert.deepEqual(overdue(withoutPrimary().crash("h2", "redis", [9, 10])), ["no-proof"]);
     assert.deepEqual(overdue(withoutPrimary().crash("h2", "redis", [2, 3])), ["violation"]);
   });
 
   test("when all servers are back, only an AOF that may lack its end is a reason to wait", () => {
     const back = (setup: Partial<Setup>): Scene =>
-      h3Behind(setup).powerOff("h1", [11, 15]).powerOff("h2", [11, 15]);
+      h3Behind(setup).crash("h1", "redis", [11, 13]).crash("h2", "redis", [11, 13]);
 
-    assert.deepEqual(overdue(back({ persistence: "aof-everysec" })), []);
+    assert.deepEqual(overdue(back({ persistence: "aof-everysec" })), ["no-proof"]);
     assert.deepEqual(overdue(back({ persistence: "aof-everysec", wait: { ...WAIT, isAof: true } })), [
       "violation",
     ]);
     assert.deepEqual(overdue(back({ persistence: "aof-always" })), ["violation"]);
     assert.deepEqual(overdue(back({ persistence: "rdb" })), ["violation"]);
-    assert.deepEqual(overdue(back({ persistence: "aof-always" }).empty("h1", 12)), []);
+    assert.deepEqual(overdue(back({ persistence: "aof-always" }).empty("h1", 12)), ["no-proof"]);
   });
 
   test("a primary that restarts ahead of lagging replicas must resume only if its AOF is durable", () => {
     const back = (persistence: Setup["persistence"]): Scene =>
       new Scene({ wait: WAIT, persistence })
         .primary("h1", [0, 10], "h2", "h3")
-        .primary("h1", [10, 20])
-        .powerOff("h1", [20, 24]);
+        .primary("h1", [10, 14.5])
+        .powerOff("h1", [14.5, 14.6]);
 
     assert.deepEqual(overdue(back("aof-always")), ["violation"]);
-    assert.deepEqual(overdue(back("aof-everysec")), []);
+    assert.deepEqual(overdue(back("aof-everysec")), ["no-proof", "no-data"]);
   });
 
   test("a primary has restarted even if it acknowledged a write after its crash began", () => {
@@ -183,19 +183,7 @@ describe("writable-in-time with wait_replicas", () => {
       .crash("h1", "redis", [10.5, 20])
       .crash("h2", "redis", [11, 20]);
 
-    assert.deepEqual(overdue(scene), []);
-  });
-
-  test("a primary that resumes from its AOF excuses a wait only until a replica has synced", () => {
-    const lostAgain = (...replicas: readonly Host[]): Scene =>
-      new Scene({ wait: WAIT, persistence: "aof-always" })
-        .primary("h1", [0, 10], "h2", "h3")
-        .crash("h1", "redis", [10, 11])
-        .primary("h1", [12, 14], ...replicas)
-        .crash("h1", "redis", [14, 60]);
-
-    assert.deepEqual(overdue(lostAgain()), ["restart-keeps-data"]);
-    assert.deepEqual(overdue(lostAgain("h2", "h3")), ["violation"]);
+    assert.deepEqual(overdue(scene), ["no-proof"]);
   });
 
   test("the writes of an unfenced restart excuse a wait only if all datasets must be compared", () => {
@@ -206,7 +194,7 @@ describe("writable-in-time with wait_replicas", () => {
         .primary("h1", [12, 12.2]);
 
     assert.deepEqual(overdue(unfenced()), ["violation"]);
-    assert.deepEqual(overdue(unfenced().crash("h2", "redis", [11, 12])), ["starts-fenced"]);
+    assert.deepEqual(overdue(unfenced().crash("h2", "redis", [11, 12])), ["no-proof"]);
   });
 });
 

@@ -6,9 +6,9 @@ import { setTimeout as delay } from "node:timers/promises";
 import { atEnd, withCleanup } from "../../support/at-end.js";
 import { DATA_PARENT } from "../../support/data-parent.js";
 import { needProgram } from "../../support/needs.js";
-import { NO_NETWORK_FAULTS, createNetwork } from "../../support/netns.js";
+import { NO_NETWORK_FAULTS, TEST_HOST, createNetwork } from "../../support/netns.js";
 import type { Network } from "../../support/netns.js";
-import { RedisHost } from "../../support/redis-hosts.js";
+import { REDIS_PORT, RedisHost, SENTINEL_PORT } from "../../support/redis-hosts.js";
 import type { CleanupContext, Service } from "../../support/redis-hosts.js";
 import { until } from "../../support/until.js";
 import type { Lab, LabClient, Link, Run, StatusOutput } from "../lab.js";
@@ -19,6 +19,7 @@ import { readBackups } from "./backups.js";
 import { RealClient } from "./client.js";
 import { startClusterduck, startSentinel } from "./managers.js";
 import type { LogLine, Manager } from "./managers.js";
+import { RemoteClient } from "./remote-client.js";
 import { RealServer } from "./server.js";
 
 const FSYNC_EVERY_MS = 1_000;
@@ -70,6 +71,7 @@ class RealLab implements Lab {
   readonly setup: Setup;
   readonly manager: Lab["manager"];
   readonly #parts: Parts;
+  readonly #remote = new RemoteClient();
   readonly #originMs = performance.now();
   /** The writes that `WAITAOF` was sent for. */
   readonly #awaited = new Set<number>();
@@ -78,6 +80,7 @@ class RealLab implements Lab {
     this.setup = setup;
     this.manager = manager;
     this.#parts = parts;
+    atEnd(parts.context, () => this.#remote.close());
   }
 
   nowMs(): number {
@@ -102,15 +105,25 @@ class RealLab implements Lab {
   }
 
   connect(host: Host): LabClient {
-    const { context, hosts } = this.#parts;
+    const { context } = this.#parts;
     const client = new RealClient({
       path: join(this.#host(host).folder, "redis.sock"),
       addsKeys: this.setup.addsKeys,
-      hostAt: (ip) => [...hosts].find(([, each]) => each.ip === ip)?.[0] ?? null,
+      hostAt: (ip) => this.#hostAt(ip),
       onWaitAof: (id) => this.#awaited.add(id),
     });
     atEnd(context, () => client.close());
     return client;
+  }
+
+  async findPrimary(host: Host, timeoutMs: number): Promise<Host | null> {
+    const addr = `${this.#host(host).ip}:${SENTINEL_PORT}`;
+    const reply = await this.#remote.call(addr, timeoutMs, "SENTINEL", "get-master-addr-by-name", "cache");
+    return Array.isArray(reply) ? this.#hostAt(String(reply[0])) : null;
+  }
+
+  async writeRemotely(host: Host, timeoutMs: number): Promise<boolean> {
+    return (await this.#remote.call(this.#host(host).addr, timeoutMs, "DEL", "absent")) !== null;
   }
 
   leader(): Host {
@@ -144,7 +157,13 @@ class RealLab implements Lab {
     return this.#host(host).powerOn();
   }
 
-  cut(cuts: readonly Link[]): Promise<void> {
+  cut(links: readonly Link[]): Promise<void> {
+    // The operator's commands come from the application's address, and must still arrive.
+    const cuts = links.map(([from, to]) =>
+      from === "application"
+        ? ([TEST_HOST, to, [REDIS_PORT, SENTINEL_PORT]] as const)
+        : ([from, to] as const),
+    );
     return this.#parts.network.become({ ...NO_NETWORK_FAULTS, cuts });
   }
 
@@ -181,6 +200,10 @@ class RealLab implements Lab {
 
   #host(host: Host): RedisHost {
     return this.#parts.hosts.get(host) as RedisHost;
+  }
+
+  #hostAt(ip: string): Host | null {
+    return [...this.#parts.hosts].find(([, each]) => each.ip === ip)?.[0] ?? null;
   }
 
   #services(program: Program): readonly Service[] {

@@ -2,6 +2,7 @@
 import { nextTurn } from "../../../common/async/next-turn.js";
 import type { ControlContext } from "../../../coordinator/api/context.js";
 import { nodeProblems } from "../../../coordinator/api/status/problems/node-problems.js";
+import { primaryRecord } from "../../../coordinator/state/failover/primary.js";
 import { redisProblemHooks } from "../../../modules/redis/api/role-problems.js";
 import { NO_PROBLEMS } from "../../chaos/history.js";
 import type { Lab, LabClient, Link, Run, StatusOutput } from "../../chaos/lab.js";
@@ -26,6 +27,7 @@ const BACKUP_MS = 500;
 /** Time for the leader to make the replicas promotable. */
 const SETTLE_MS = 3_000;
 const STEP_MS = 1_000;
+const APPLICATION = "application";
 
 /** Lets a test add a fault at the very moment of a logged event. */
 export type EventHook = (event: { readonly who: string; readonly what: string }, lab: Lab) => void;
@@ -148,11 +150,23 @@ class SimulatedLab implements Lab {
   }
 
   connect(host: Host): LabClient {
-    const { servers } = this.#layout;
-    return new SimulatedClient(
-      this.#redis(host),
-      (addr) => servers.find((each) => addrOf(each) === addr) ?? null,
-    );
+    return new SimulatedClient(this.#redis(host), (addr) => this.#hostAt(addr));
+  }
+
+  /** The Sentinel port is modelled as the primary in that coordinator's state. */
+  async findPrimary(host: Host, timeoutMs: number): Promise<Host | null> {
+    const { process, state } = this.#coordinator(host).member;
+    if (!this.#network.connects(APPLICATION, ipOf(host)) || process.activity !== null)
+      return this.sleep(timeoutMs).then(() => null);
+    return process.isDead ? null : this.#hostAt(primaryRecord(state, CLUSTER)?.to);
+  }
+
+  async writeRemotely(host: Host, timeoutMs: number): Promise<boolean> {
+    const redis = this.#redis(host);
+    const isSilent = (): boolean =>
+      !this.#network.reachesRedis(APPLICATION, redis.host) || redis.activity !== null || redis.isPaused;
+    if (isSilent()) await this.sleep(timeoutMs);
+    return !isSilent() && redis.takesWrites;
   }
 
   leader(): Host {
@@ -274,6 +288,10 @@ class SimulatedLab implements Lab {
     return { bytes: writes.length * WRITE_BYTES };
   }
 
+  #hostAt(addr: string | null | undefined): Host | null {
+    return this.#layout.servers.find((each) => addrOf(each) === addr) ?? null;
+  }
+
   #redis(host: Host): SimulatedRedis {
     return this.#installation.listeners.get(addrOf(host)) as SimulatedRedis;
   }
@@ -288,8 +306,8 @@ function named(text: string): string {
   return text.replaceAll("10.0.0.", "h");
 }
 
-function ipOf(host: Host): string {
-  return `10.0.0.${host.slice(1)}`;
+function ipOf(host: Link[0]): string {
+  return host === APPLICATION ? host : `10.0.0.${host.slice(1)}`;
 }
 
 function addrOf(host: Host): string {

@@ -1,0 +1,155 @@
+/** Whether one of the four exceptions in finding.ts holds during an outage, by what really happened to the servers. */
+import type { Disturbance, Read, Write } from "../history.js";
+import { SETTINGS } from "../schedule.js";
+import type { Host } from "../schedule.js";
+import { isUnattended } from "./assumptions.js";
+import type { Evidence, Exception } from "./finding.js";
+import { LIMITS } from "./limits.js";
+import { TICK_MS, lengthOf, moment, periodsOf } from "./timeline.js";
+import type { Period } from "./timeline.js";
+import { Waiting, isReachable } from "./waiting.js";
+
+/** A server that lacks only younger writes is within `max_lag`. */
+const LAG_MS = SETTINGS.maxLagMs - LIMITS.reactionMs;
+/** How long the coordinators must be able to see that a server has stopped. */
+const GLIMPSE_MS = 200;
+
+/** The loss of a primary that the application could reach, after its last write. */
+export class Loss {
+  readonly waiting: Waiting;
+  readonly #evidence: Evidence;
+  readonly #primary: Host;
+  readonly #settled: Write;
+  readonly #recent: Write;
+  readonly #withoutAgent: readonly Period[];
+
+  constructor(evidence: Evidence, write: Write) {
+    const last = lastRightfulWrite(evidence, write);
+    this.waiting = new Waiting(evidence, last);
+    this.#evidence = evidence;
+    this.#primary = last.host;
+    this.#settled = writeBefore(evidence, last, LAG_MS);
+    this.#recent = writeBefore(evidence, last, LIMITS.reactionMs);
+    this.#withoutAgent = periodsWithoutAgent(evidence, last.host);
+  }
+
+  exceptionAt(atMs: number): Exception | null {
+    const { waiting } = this;
+    if (!this.#evidence.timeline.hasMajority(atMs)) return "no-majority";
+    if (this.#mayStillWrite(atMs)) return "unfenced-primary";
+    const holders = this.#holders(this.#settled, atMs);
+    if (holders.length === 0) return "no-data";
+    const isUnproven = holders.every((host) => waiting.isUnprovable(host, atMs));
+    return isUnproven || waiting.awaited(atMs).length > 0 || waiting.hasStrayWrites(atMs) ? "no-proof" : null;
+  }
+
+  /** Whether the old primary still has its memory, or no replica is missing and one server provably has the last writes. */
+  hasAllData(atMs: number): boolean {
+    const { timeline, history } = this.#evidence;
+    const holders = this.#holders(this.#recent, atMs);
+    const since = { fromMs: this.#recent.endedMs, untilMs: atMs };
+    const intact = holders.filter((host) => timeline.exitOf(host, since) === undefined);
+    const isOnDisk = history.setup.persistence === "aof-always" && holders.includes(this.#primary);
+    const isPresent = (host: Host): boolean =>
+      host === this.#primary || isReachable(this.#evidence, host, atMs);
+    return (
+      intact.includes(this.#primary) || ((intact.length > 0 || isOnDisk) && timeline.servers.every(isPresent))
+    );
+  }
+
+  /** The servers with this write that the coordinators and the application reach. */
+  #holders({ id }: Write, atMs: number): readonly Host[] {
+    const { timeline, datasets } = this.#evidence;
+    return timeline.servers.filter((host) => {
+      const read = datasets.lastRead(host, atMs);
+      const isUsable = isReachable(this.#evidence, host, atMs) && timeline.serves(host, atMs);
+      return isUsable && read !== undefined && datasets.shows(read, id);
+    });
+  }
+
+  /** The old primary is silent, its agent has failed, and the coordinators had no chance to see it stop. */
+  #mayStillWrite(atMs: number): boolean {
+    const { timeline, reigns } = this.#evidence;
+    const host = this.#primary;
+    const hasAgent = !this.#withoutAgent.some(({ fromMs, untilMs }) => fromMs <= atMs && atMs <= untilMs);
+    if (hasAgent || timeline.reachesMajority(host, "redis", atMs)) return false;
+    const stoppedMs = reigns.findLast((each) => each.host === host && each.first.endedMs <= atMs)?.failed
+      ?.endedMs;
+    const unseen = { fromMs: stoppedMs ?? Infinity, untilMs: atMs };
+    const isVisible = (tickMs: number): boolean =>
+      timeline.isInMajority(host, tickMs) && !timeline.of(host, "redis", moment(tickMs)).some(isStall);
+    return !periodsOf(unseen, isVisible).some((period) => lengthOf(period) >= GLIMPSE_MS);
+  }
+}
+
+function isStall({ state }: Disturbance): boolean {
+  return state === "stalled";
+}
+
+/** Returns the loss that is the latest at a given time. Null before the first write. */
+export function lossesOf(evidence: Evidence): (atMs: number) => Loss | null {
+  const { history, timeline } = evidence;
+  const losses = new Map<Write, Loss>();
+  const writes = history.writes.filter(
+    ({ host, isAcknowledged, sentMs }) => isAcknowledged && !timeline.is(host, "hidden", sentMs),
+  );
+  return (atMs) => {
+    const last = writes.findLast(({ endedMs }) => endedMs <= atMs);
+    if (last === undefined) return null;
+    if (!losses.has(last)) losses.set(last, new Loss(evidence, last));
+    return losses.get(last) ?? null;
+  };
+}
+
+/**
+ * The periods in which the coordinators have lost a server's agent to a fault of the agent itself. A host that loses power
+ * or freezes is no such fault: it looks like a partitioned one, whose agent fences.
+ */
+function periodsWithoutAgent({ timeline, history }: Evidence, host: Host): readonly Period[] {
+  const isLost = (atMs: number): boolean => !timeline.reachesMajority(host, "agent", atMs);
+  return periodsOf({ fromMs: 0, untilMs: history.endMs }, isLost, LIMITS.reactionMs).flatMap(
+    ({ fromMs, untilMs }) =>
+      timeline
+        .of(host, "agent", { fromMs: fromMs - LIMITS.reactionMs, untilMs })
+        .filter(({ cause }) => ["crash", "stop", "stall"].includes(cause))
+        .map((fault) => ({ fromMs: Math.max(fromMs, fault.fromMs), untilMs: untilMs + TICK_MS })),
+  );
+}
+
+/**
+ * A server that wrote before its fence, after a restart or after its replacement, was no primary to measure replicas
+ * against. The primary itself was, if it returned with its data: the clients cannot tell that from a quick promotion.
+ */
+function lastRightfulWrite(evidence: Evidence, last: Write): Write {
+  const isRightful = ({ host, endedMs, isAcknowledged }: Write): boolean =>
+    isAcknowledged &&
+    endedMs <= last.endedMs &&
+    !isUnattended(evidence, host, endedMs) &&
+    evidence.reigns.findLast(
+      ({ first }) => first.endedMs <= endedMs && !isUnattended(evidence, first.host, first.endedMs),
+    )?.host === host;
+  const rightful = evidence.history.writes.findLast(isRightful) ?? last;
+  const { datasets, timeline } = evidence;
+  const settled = writeBefore(evidence, rightful, LAG_MS);
+  const isSameProcess = ({ endedMs }: Read): boolean =>
+    timeline.exitOf(last.host, {
+      fromMs: Math.min(endedMs, last.endedMs),
+      untilMs: Math.max(endedMs, last.endedMs),
+    }) === undefined;
+  const hasKeptData = datasets
+    .readsOf(last.host)
+    .some((read) => datasets.shows(read, settled.id) && isSameProcess(read));
+  return rightful.host === last.host && hasKeptData ? last : rightful;
+}
+
+/** The newest write in the dataset of `last` that is older by `ageMs`. */
+function writeBefore({ history: { writes }, datasets }: Evidence, last: Write, ageMs: number): Write {
+  const isInDataset = ({ id, isAcknowledged }: Write): boolean =>
+    isAcknowledged &&
+    datasets.copiesOf(id).some(({ host, missedMs }) => host === last.host && missedMs > last.endedMs);
+  return (
+    writes.findLast((write) => write.endedMs <= last.endedMs - ageMs && isInDataset(write)) ??
+    writes.find(isInDataset) ??
+    last
+  );
+}

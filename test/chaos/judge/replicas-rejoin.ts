@@ -1,0 +1,35 @@
+/** Rule 8: at the end, every running server that can reach the primary replicates from it. */
+import { seconds } from "./finding.js";
+import type { Breach, Evidence } from "./finding.js";
+import { LIMITS } from "./limits.js";
+import { ticks } from "./timeline.js";
+
+export function judgeReplicasRejoin({ history, timeline, reigns }: Evidence): readonly Breach[] {
+  const period = {
+    fromMs: history.endMs - LIMITS.rejoinedWithinMs,
+    untilMs: history.endMs - LIMITS.reactionMs,
+  };
+  const moments = ticks(period);
+  const primary = reigns.findLast(
+    ({ first, last }) => first.endedMs <= period.fromMs && last.endedMs >= period.untilMs,
+  )?.host;
+  if (primary === undefined) return [];
+  return timeline.servers
+    .filter(
+      (host) =>
+        host !== primary &&
+        !history.reads.some(
+          (read) => read.host === host && read.link === "up" && read.endedMs >= period.fromMs,
+        ) &&
+        moments.every(
+          (atMs) =>
+            timeline.connects(host, primary, atMs) &&
+            [host, primary].every((each) => timeline.serves(each, atMs)),
+        ),
+    )
+    .map((host) => ({
+      atMs: period.fromMs,
+      text: `${host} ran, but did not replicate from ${primary} in the last ${seconds(LIMITS.rejoinedWithinMs)}`,
+      excuse: moments.every((atMs) => timeline.hasMajority(atMs)) ? null : "no-majority",
+    }));
+}
