@@ -50,7 +50,11 @@ async function run(options: ChaosOptions): Promise<number> {
   const { playReal } = await import("./real/real-lab.js");
   // Every refused write creates an error, and their stacks would take CPU time from the servers.
   Error.stackTraceLimit = 0;
-  return hunt({ ...options, play: playReal, print });
+  return hunt({
+    ...options,
+    play: (schedule, manager) => playReal(schedule, manager, options.checkout),
+    print,
+  });
 }
 
 async function runIsolated({ traffic }: ChaosOptions): Promise<number> {

@@ -18,13 +18,15 @@ export class Clients {
   /** When a server last began to acknowledge writes. */
   promotedMs = -Infinity;
   readonly #lab: Lab;
+  readonly #isIdle: () => boolean;
   readonly #lastReads = new Map<Host, Read>();
   #writeCount = 0;
   #isWriting = true;
   #isReading = true;
 
-  constructor(lab: Lab) {
+  constructor(lab: Lab, isIdle: () => boolean) {
     this.#lab = lab;
+    this.#isIdle = isIdle;
     for (const host of LAYOUTS[lab.setup.layout].servers) {
       void this.#write(host, "plain");
       void this.#write(host, "waiting");
@@ -36,18 +38,18 @@ export class Clients {
     return [...this.#lastReads.values()].some(({ link }) => link === "syncing");
   }
 
-  /** Whether all other servers have been seen to replicate from the primary since `sinceMs`. */
-  isReplicating(sinceMs: number): boolean {
-    return LAYOUTS[this.#lab.setup.layout].servers.every((host) => {
+  /** Whether these servers, apart from the primary, have been seen to replicate from the primary since `sinceMs`. */
+  isReplicating(servers: readonly Host[], sinceMs: number): boolean {
+    return servers.every((host) => {
       const read = this.#lastReads.get(host);
       const isLinked = read?.link === "up" && read.source === this.latest?.host;
       return read !== undefined && read.sentMs >= sinceMs && (isLinked || host === this.latest?.host);
     });
   }
 
-  /** Whether every server's dataset has been read since `sinceMs`. */
-  hasReadAll(sinceMs: number): boolean {
-    return LAYOUTS[this.#lab.setup.layout].servers.every((host) => {
+  /** Whether the datasets of these servers have been read since `sinceMs`. */
+  hasRead(servers: readonly Host[], sinceMs: number): boolean {
+    return servers.every((host) => {
       const read = this.#lastReads.get(host);
       return read !== undefined && read.change !== null && read.sentMs > sinceMs;
     });
@@ -70,11 +72,17 @@ export class Clients {
     let wasAcknowledged = false;
     while (this.#isWriting) {
       const [id, sentMs] = [++this.#writeCount, lab.nowMs()];
-      const isAcknowledged = await connection.append(id).then(
+      // An idle client still notices a fence, so that the history shows when each primary ended and began.
+      const isIdle: boolean = wasAcknowledged && this.#isIdle();
+      const isAcknowledged: boolean = await (isIdle ? connection.touch() : connection.append(id)).then(
         () => true,
         () => false,
       );
       if (!this.#isWriting) return;
+      if (isIdle && isAcknowledged) {
+        await lab.sleep(PAUSE_MS.waiting);
+        continue;
+      }
       const write = { id, host, client, sentMs, endedMs: lab.nowMs(), isAcknowledged, isConfirmed: false };
       this.writes.push(write);
       if (isAcknowledged) this.latest = write;

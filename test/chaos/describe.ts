@@ -41,13 +41,14 @@ function describeSetup(setup: Setup): string {
     setup.startsFenced ? "starts fenced" : "starts unfenced",
     setup.addsKeys ? "writes add keys" : "writes change one key",
     setup.primary === null ? "new cluster" : `primary on ${setup.primary}, leader on ${setup.leader}`,
+    ...(setup.needsReplica ? ["min-replicas-to-write 1"] : []),
     ...(setup.wait === undefined ? [] : [`clients confirm with ${waitCommand(setup)}`]),
   ].join(", ");
 }
 
 function describeFault(fault: Fault): string {
   const { kind, target, durationMs } = fault;
-  const lasts = durationMs === "lasting" ? "lasting" : `for ${seconds(durationMs)}`;
+  const lasts = typeof durationMs === "number" ? `for ${seconds(durationMs)}` : durationMs;
   const details = [
     ...(kind === "crash" && fault.isWiped && fault.programs.includes("redis") ? ["data files deleted"] : []),
     ...(kind === "starve" ? [`pauses of ${seconds(fault.pauseMs)}`] : []),
@@ -66,6 +67,21 @@ function describeFault(fault: Fault): string {
     case "powerLoss":
     case "freeze":
       return `${kind === "freeze" ? kind : "power loss"} of ${target}, ${details}`;
+    case "shutdown":
+    case "slowDeath":
+      return `${kind === "shutdown" ? kind : "slow death"} of ${target}, Redis ${seconds(fault.leadMs)} after the others, ${details}`;
+    case "block":
+      return `block the Redis port of ${target}, ${details}`;
+    case "deleteKeys":
+      return fault.ttlMs === 0 ? "delete keys" : `keys expire in ${seconds(fault.ttlMs)}`;
+    case "idle":
+      return `idle clients, ${details}`;
+    case "drain":
+    case "remove":
+      return `${kind} the node of ${target}, ${details}`;
+    case "rename":
+    case "reconfigure":
+      return `${kind} the cluster`;
     default:
       return `${kind} ${fault.programs.join(" and ")} on ${target}, ${details}`;
   }

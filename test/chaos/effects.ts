@@ -4,6 +4,9 @@ import type { Lab } from "./lab.js";
 import { LAYOUTS, hostsOf, programsOn } from "./schedule.js";
 import type { Fault, Host, Layout, Program, Setup, Target } from "./schedule.js";
 
+/** In a shutdown, Redis has this long to exit before the power goes. */
+const EXIT_MS = 500;
+
 export type Roles = { readonly primary: Host; readonly leader: Host };
 
 export function effectsOf(
@@ -38,10 +41,39 @@ export function effectsOf(
       const peers = peersOf(hosts, resolve(fault.peers, setup, roles));
       return [...cuts(hosts, peers, fault.direction), ...minorityOf(setup, hosts, peers).map(hidden)];
     }
-    case "switchover":
-    case "fullSync":
+    case "block":
+      return hosts
+        .filter((host) => programsOn(setup, host).includes("redis"))
+        .map((host) => ({ state: "blocked", host }));
+    case "remove":
+      return hit("down", ["redis"]);
+    case "shutdown":
+    case "slowDeath":
+      return stagesOf(fault).flatMap((stage) => effectsOf(stage, { setup, manager }, roles));
+    default:
       return hosts.map((host) => ({ state: fault.kind, host }));
   }
+}
+
+/** The simple faults that a fault consists of. Each `delayMs` counts from its start. */
+export function stagesOf(fault: Fault): readonly Fault[] {
+  if (fault.kind !== "shutdown" && fault.kind !== "slowDeath") return [{ ...fault, delayMs: 0 }];
+  const { target, after, leadMs, durationMs } = fault;
+  const offMs = leadMs + (fault.kind === "shutdown" ? EXIT_MS : 0);
+  // Each early stage outlasts the start of the power loss, so that no program runs in between.
+  const untilOff = (kind: "stop" | "stall", programs: readonly Program[], delayMs: number): Fault => ({
+    kind,
+    programs,
+    target,
+    after,
+    delayMs,
+    durationMs: offMs - delayMs + 200,
+  });
+  const early =
+    fault.kind === "shutdown"
+      ? [untilOff("stop", ["agent", "coordinator"], 0), untilOff("stop", ["redis"], leadMs)]
+      : [untilOff("stall", ["agent", "coordinator"], 0)];
+  return [...early, { kind: "powerLoss", target, after, delayMs: offMs, durationMs }];
 }
 
 function isAmong(program: Program, programs: readonly Program[], manager: Lab["manager"]): boolean {

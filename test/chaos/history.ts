@@ -27,7 +27,10 @@ export type Effect =
   | { readonly state: "cut"; readonly host: Host; readonly to: Host }
   /** The application cannot reach the host. */
   | { readonly state: "hidden"; readonly host: Host }
-  | { readonly state: "off" | "switchover" | "fullSync"; readonly host: Host };
+  /** No other host reaches the Redis port. */
+  | { readonly state: "blocked"; readonly host: Host }
+  | { readonly state: "off" | "switchover" | "fullSync"; readonly host: Host }
+  | { readonly state: "deleteKeys" | "idle" | "drain" | "rename" | "reconfigure"; readonly host: Host };
 
 /** A program is `down` until it has started again. */
 export type Disturbance = Effect & {

@@ -71,6 +71,8 @@ test("the report lists the schedules in which Sentinel did better, and only thos
   );
 
   assert.match(out, /^ {4}no-refusal +1 +1$/m);
+  assert.match(out, /^Ended waiting for an operator +0 +0$/m);
+  assert.match(out, /^Mean longest outage .* \(3 of 3 schedules\): clusterduck 1\.1 s, Sentinel 1\.1 s\.$/m);
   assert.match(
     out,
     /Sentinel did better in:\n {2}seed 2: longest outage\n.*outage 3\.1 s\n.*outage 0\.1 s\n$/,
@@ -164,7 +166,7 @@ test("a wrong option is refused with its value and what would work", () => {
     ["--traffic --simulate", /--simulate is for Redis failover/],
     ["--traffic --wait-replicas 1", /--wait-replicas is for Redis failover/],
     ["--traffic --seeds 4 --faults 4", /--faults has "4": expected .* from 1 to 3/],
-    ["--checkout .", /--checkout needs --traffic/],
+    ["--checkout . --simulate", /use it without --simulate/],
     ["--traffic --checkout absent", /--checkout has "absent": expected a checkout/],
     ["--jobs 0", /--jobs has "0"/],
     ["--wait-replicas 3", /--wait-replicas has "3": expected a whole number from 1 to 2/],

@@ -113,12 +113,13 @@ async function explain(options: Hunt, played: Played, rule: Rule): Promise<reado
   const numbers = faultNumbers(schedule);
   const faults = numbers.length < schedule.faults.length ? ` --faults ${numbers.join()}` : "";
   const wait = options.waitReplicas === null ? "" : ` --wait-replicas ${options.waitReplicas}`;
+  const other = options.checkout === null ? "" : ` --checkout '${options.checkout.replaceAll("'", "'\\''")}'`;
   return [
     `${rule}, with ${numbers.length} of ${schedule.faults.length} faults:`,
     ...[
       ...describeSchedule(schedule),
       ...(smallest === played ? [] : [`log: ${saveRun(options, smallest)}`]),
-      `replay: npm run chaos --${options.isSimulated ? " --simulate" : ""}${wait} --seeds ${schedule.seed}${faults}`,
+      `replay: npm run chaos --${options.isSimulated ? " --simulate" : ""}${other}${wait} --seeds ${schedule.seed}${faults}`,
     ].map((line) => `  ${line}`),
   ];
 }

@@ -29,6 +29,8 @@ async function inject(
     nowMs: () => clock.monotonicMs(),
     sleep: (durationMs: number, signal?: AbortSignal) => clock.sleep(durationMs, signal),
     untilStarted: () => clock.sleep(500),
+    // The coordinators have no leader for the first two seconds.
+    operate: (operation: unknown) => (record("operate")(operation), clock.monotonicMs() >= 2_000),
     ...Object.fromEntries(
       ["signal", "launch", "powerOff", "powerOn", "cut"].map((name) => [name, record(name)]),
     ),
@@ -61,7 +63,7 @@ test("a program runs again only when its last fault has ended", async () => {
     "4000 signal h1 redis SIGSTOP",
     "10000 signal h1 redis SIGCONT",
   ]);
-  assert.deepEqual(periods, ["down 1000-3500", "down 2000-4500", "stalled 0-10000"]);
+  assert.deepEqual(periods, ["down 1000-3000", "down 2000-4000", "stalled 0-10000"]);
 });
 
 test("a link stays cut when its host reboots", async () => {
@@ -105,4 +107,22 @@ test("two starvations of one program cause no longer pause than either", async (
   const times = calls.map((call) => Number.parseInt(call, 10));
   const pauses = calls.flatMap((call, at) => (call.endsWith("SIGCONT") ? times[at] - times[at - 1] : []));
   assert.ok(pauses.length > 10 && Math.max(...pauses) <= 500, pauses.join());
+});
+
+test("a removed server returns empty and fenced, and the operator repeats a command that fails", async () => {
+  const { calls } = await inject([1_000, { kind: "remove" }, 4_000]);
+
+  assert.deepEqual(calls, [
+    "1000 signal h1 redis SIGTERM",
+    "1000 operate {kind:remove,host:h1}",
+    "2000 operate {kind:remove,host:h1}",
+    "5000 launch h1 redis {isWiped:true,isFenced:true}",
+    "5500 operate {kind:add,host:h1}",
+  ]);
+});
+
+test("a blocked port stops the other hosts and the application", async () => {
+  const { calls } = await inject([0, { kind: "block" }, 1_000]);
+
+  assert.deepEqual(calls, ["0 cut [[application,h1,redis],[h2,h1,redis],[h3,h1,redis]]", "1000 cut []"]);
 });

@@ -1,11 +1,14 @@
 /** Applies faults to a lab. They overlap freely: a program or a link works again when its last fault has ended. */
 import type { Disturbance, Effect } from "./history.js";
-import type { Lab, Link } from "./lab.js";
+import type { Lab, Link, Operation } from "./lab.js";
 import { hostsOf, programsOn } from "./schedule.js";
 import type { Fault, Host, Program } from "./schedule.js";
 
 /** How long a starved program runs between two pauses. */
 const STARVED_RUN_MS = 40;
+const RETRY_MS = 1_000;
+/** How often the operator repeats a failed command after the lasting faults have ended. */
+const LAST_RETRIES = 10;
 
 type ProgramState = "running" | "stalled" | "down";
 type Active = { readonly fault: Fault; readonly effects: readonly Effect[] };
@@ -21,6 +24,9 @@ export class Injector {
   readonly #poweredOff = new Set<Host>();
   /** The hosts whose Redis loses its data files before its next start. */
   readonly #wiped = new Set<Host>();
+  /** The hosts whose next Redis is a new server, which the operator starts fenced. */
+  readonly #replaced = new Set<Host>();
+  #isStopped = false;
   /** The links that are cut in the lab, as text. Null if a rebooted host has forgotten its rules. */
   #cuts: string | null = "";
   #applying: Promise<void> = Promise.resolve();
@@ -29,11 +35,20 @@ export class Injector {
     this.#lab = lab;
   }
 
-  /** Resolves when the fault is over. @param healed Ends a lasting fault. */
+  get isIdle(): boolean {
+    return [...this.#active].some(({ fault }) => fault.kind === "idle");
+  }
+
+  /** From now on, a fault that ends is only recorded. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Resolves when the fault is over. @param healed Ends a fault that has no duration. */
   async inject(fault: Fault, effects: readonly Effect[], healed: AbortSignal): Promise<void> {
     const lab = this.#lab;
     const active = { fault, effects };
-    const untilMs = lab.nowMs() + (fault.durationMs === "lasting" ? Infinity : fault.durationMs);
+    const untilMs = lab.nowMs() + (typeof fault.durationMs === "number" ? fault.durationMs : Infinity);
     const isOver = (): boolean => healed.aborted || lab.nowMs() >= untilMs;
     const sleep = async (durationMs: number): Promise<void> => {
       const endMs = Math.min(untilMs, lab.nowMs() + durationMs);
@@ -44,6 +59,21 @@ export class Injector {
     const [host = "h1"] = effects.map((effect) => effect.host);
     if (fault.kind === "switchover") return this.#record(active, () => lab.switchOver(host));
     if (fault.kind === "fullSync") return this.#record(active, () => lab.forceFullSync(host));
+    if (fault.kind === "deleteKeys") return this.#record(active, () => lab.deleteKeys(host, fault.ttlMs));
+    let retries = 0;
+    const givesUp = (): boolean => healed.aborted && ++retries > LAST_RETRIES;
+    if (fault.kind === "rename" || fault.kind === "reconfigure")
+      return this.#record(active, () => this.#operate({ kind: fault.kind }, givesUp));
+    if (fault.kind === "drain" || fault.kind === "remove") {
+      const undo = fault.kind === "drain" ? "enable" : "add";
+      const hold = (): Promise<void> =>
+        this.#hold(active, () =>
+          this.#operate({ kind: fault.kind, host }, isOver).then(() => sleep(Infinity)),
+        );
+      if (fault.kind === "drain")
+        return this.#record(active, () => hold().then(() => this.#operate({ kind: undo, host }, givesUp)));
+      return this.#record(active, hold).then(() => this.#operate({ kind: undo, host }, givesUp));
+    }
     if (fault.kind === "starve")
       return this.#record(active, async () => {
         this.#starving.add(active);
@@ -60,6 +90,12 @@ export class Injector {
     } while (!isOver());
   }
 
+  /** Repeats the command until it succeeds. */
+  async #operate(operation: Operation, givesUp: () => boolean): Promise<void> {
+    while (!this.#isStopped && !(await this.#lab.operate(operation)) && !givesUp())
+      await this.#lab.sleep(RETRY_MS);
+  }
+
   /** The recorded time covers the fault completely, including the time to apply and to remove it. */
   async #record({ fault, effects }: Active, run: () => Promise<void>): Promise<void> {
     const lab = this.#lab;
@@ -67,7 +103,10 @@ export class Injector {
     await run();
     await Promise.all(
       effects.map(async (effect) => {
-        if (effect.state === "down") await lab.untilStarted(effect.host, effect.program);
+        // A program that another fault keeps down or stalled does not start, and that fault has its own record.
+        const isStarting =
+          effect.state === "down" && this.#stateOf(effect.host, effect.program) === "running";
+        if (isStarting) await lab.untilStarted(effect.host, effect.program);
         this.disturbances.push({ ...effect, cause: fault.kind, fromMs, untilMs: lab.nowMs() });
       }),
     );
@@ -83,6 +122,7 @@ export class Injector {
 
   /** Brings the lab to the state that the active faults describe. The calls run in turn. */
   #apply(): Promise<void> {
+    if (this.#isStopped) return this.#applying;
     const active = [...this.#active];
     const resting = [...this.#starving].filter((each) => !this.#active.has(each));
     this.#applying = this.#applying.then(async () => {
@@ -120,6 +160,10 @@ export class Injector {
 
   async #applyCuts(effects: readonly Effect[]): Promise<void> {
     const links = effects.flatMap((effect): Link[] => {
+      if (effect.state === "blocked")
+        return (["application", ...hostsOf(this.#lab.setup)] as const)
+          .filter((from) => from !== effect.host)
+          .map((from) => [from, effect.host, "redis"]);
       if (effect.state === "hidden") return [["application", effect.host]];
       return effect.state === "cut" ? [[effect.host, effect.to]] : [];
     });
@@ -132,20 +176,29 @@ export class Injector {
     const lab = this.#lab;
     const exits = hits.filter(({ state }) => state === "down").map(({ fault }) => fault);
     const wanted = exits.length > 0 ? "down" : hits.length > 0 ? "stalled" : "running";
-    const before = this.#states.get(`${host} ${program}`) ?? "running";
+    const before = this.#stateOf(host, program);
     this.#states.set(`${host} ${program}`, wanted);
     if (program === "redis" && exits.some((fault) => fault.kind === "crash" && fault.isWiped))
       this.#wiped.add(host);
+    if (exits.some(({ kind }) => kind === "remove")) this.#replaced.add(host);
     if (wanted === before) return;
     if (wanted === "down") {
       // A stalled process would not handle SIGTERM.
-      const isGraceful = before === "running" && exits.every(({ kind }) => kind === "stop");
+      const isGraceful =
+        before === "running" && exits.every(({ kind }) => kind === "stop" || kind === "remove");
       return lab.signal(host, program, isGraceful ? "SIGTERM" : "SIGKILL");
     }
-    if (before === "down")
-      await lab.launch(host, program, { isWiped: program === "redis" && this.#wiped.delete(host) });
+    if (before === "down") {
+      const isWiped = program === "redis" && this.#wiped.delete(host);
+      const isNew = program === "redis" && this.#replaced.delete(host);
+      await lab.launch(host, program, isNew ? { isWiped: true, isFenced: true } : { isWiped });
+    }
     if (wanted === "stalled" || before === "stalled")
       lab.signal(host, program, wanted === "stalled" ? "SIGSTOP" : "SIGCONT");
+  }
+
+  #stateOf(host: Host, program: Program): ProgramState {
+    return this.#states.get(`${host} ${program}`) ?? "running";
   }
 }
 

@@ -2,7 +2,14 @@
 import type { History, Role, Status } from "./history.js";
 import type { Host, Program, Setup, Wait } from "./schedule.js";
 
-export type Link = readonly [from: Host | "application", to: Host];
+export type Link = readonly [from: Host | "application", to: Host, onlyPort?: "redis"];
+
+/** A command of the operator. Sentinel needs none of them. */
+export type Operation =
+  | { readonly kind: "drain" | "enable" | "remove" | "add"; readonly host: Host }
+  | { readonly kind: "rename" | "reconfigure" };
+
+export type LaunchOptions = { readonly isWiped: boolean; readonly isFenced?: true };
 
 /** The outcome of one schedule. The log is for people: the judge does not get it. */
 export type Run = { readonly history: History; readonly log: readonly string[] };
@@ -29,7 +36,7 @@ export interface Lab {
 
   signal(host: Host, program: Program, signal: "SIGKILL" | "SIGTERM" | "SIGSTOP" | "SIGCONT"): void;
   /** Kills what is left of the previous process, and launches the next one. */
-  launch(host: Host, program: Program, options: { readonly isWiped: boolean }): Promise<void>;
+  launch(host: Host, program: Program, options: LaunchOptions): Promise<void>;
   /** Resolves when the launched process has started or exited. */
   untilStarted(host: Host, program: Program): Promise<void>;
   /** Kills the host's programs without closing their connections, and discards what Redis had not synced. */
@@ -41,6 +48,9 @@ export interface Lab {
   /** Resolves when the operator's command has succeeded or failed. */
   switchOver(to: Host): Promise<void>;
   forceFullSync(primary: Host): Promise<void>;
+  deleteKeys(primary: Host, ttlMs: number): Promise<void>;
+  /** Resolves with whether the command has succeeded. */
+  operate(operation: Operation): Promise<boolean>;
 
   /** The result of `duckctl status` at the coordinator on this host. */
   status(host: Host): Promise<StatusOutput>;
@@ -56,6 +66,8 @@ export interface Lab {
 export interface LabClient {
   /** Appends to the list of writes. */
   append(id: number): Promise<void>;
+  /** A write command that changes no data. */
+  touch(): Promise<void>;
   /** `WAIT` or `WAITAOF` on the connection of the last write. Resolves with false after `timeoutMs`. */
   confirm(wait: Wait, timeoutMs: number): Promise<boolean>;
   role(): Promise<Role>;

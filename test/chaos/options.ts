@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 
+import { FIRST_EVERYDAY_SEED, withEverydayFaults } from "./everyday-schedule.js";
 import { randomSchedule } from "./random-schedule.js";
 import { withOnly } from "./schedule.js";
 import type { Schedule, Shrinkable, Wait } from "./schedule.js";
@@ -16,7 +17,7 @@ export const USAGE = `Usage: npm run chaos -- [OPTIONS]
 Plays random schedules of overlapping faults against Redis failover, and judges what the clients saw.
 
   --traffic          test HTTP traffic through HAProxy, nginx and Envoy instead, beside a plain HAProxy
-  --checkout DIR     with --traffic, test the programs of another built checkout
+  --checkout DIR     test the programs of another built checkout
   --count N          play N new random seeds (default: 5)
   --seeds LIST       play these seeds, such as 7 or 1-100,250
   --faults LIST      play only these faults of one seed, such as 1,3
@@ -36,17 +37,18 @@ Exit codes: 0 no violation, 1 a violation, 2 a wrong option or a schedule that c
 const SEED_MAX = 2 ** 32 - 1;
 const SCHEDULES_MAX = 1_000_000;
 
-export type TrafficOptions = {
-  readonly scheduleOf: (seed: number) => TrafficSchedule;
-  /** An absolute path. Null for this checkout. */
-  readonly checkout: string | null;
-};
+export type TrafficOptions = { readonly scheduleOf: (seed: number) => TrafficSchedule } & Pick<
+  ChaosOptions,
+  "checkout"
+>;
 
 export type ChaosOptions = {
   /** Null without `--traffic`. */
   readonly traffic: TrafficOptions | null;
   readonly seeds: readonly number[];
   readonly scheduleOf: (seed: number) => Schedule;
+  /** An absolute path. Null for this checkout. */
+  readonly checkout: string | null;
   readonly isSimulated: boolean;
   readonly jobs: number;
   readonly hasSentinel: boolean;
@@ -84,7 +86,8 @@ export function parseOptions(args: readonly string[]): ChaosOptions {
   });
   if (values.seeds !== undefined && values.count !== undefined)
     throw new Error("--seeds and --count both choose the seeds: use only one of them");
-  if (values.checkout !== undefined && !values.traffic) throw new Error("--checkout needs --traffic");
+  if (values.checkout !== undefined && values.simulate)
+    throw new Error("--checkout tests built programs: use it without --simulate");
   for (const option of ["simulate", "no-sentinel", "wait-replicas", "no-setting-off"] as const)
     if (values.traffic && values[option])
       throw new Error(`--${option} is for Redis failover: use it without --traffic`);
@@ -96,7 +99,7 @@ export function parseOptions(args: readonly string[]): ChaosOptions {
   if (waitReplicas === null && values["no-setting-off"])
     throw new Error("--no-setting-off needs --wait-replicas");
   const whole = (seed: number): Schedule =>
-    waitReplicas === null ? randomSchedule(seed) : waitSchedule(seed, waitReplicas);
+    withEverydayFaults(waitReplicas === null ? randomSchedule(seed) : waitSchedule(seed, waitReplicas));
   const faults =
     values.faults === undefined
       ? null
@@ -112,6 +115,7 @@ export function parseOptions(args: readonly string[]): ChaosOptions {
     traffic: values.traffic ? { scheduleOf: (seed) => chosen(trafficSchedule(seed)), checkout } : null,
     seeds,
     scheduleOf: (seed) => chosen(whole(seed)),
+    checkout,
     isSimulated: values.simulate,
     jobs: wholeNumber("jobs", values.jobs ?? "1", 16),
     hasSentinel: !values.simulate && !values["no-sentinel"],
@@ -132,7 +136,7 @@ function builtCheckout(path: string): string {
 }
 
 function newSeeds(countText: string): readonly number[] {
-  const first = randomInt(SCHEDULES_MAX, SEED_MAX - SCHEDULES_MAX);
+  const first = randomInt(FIRST_EVERYDAY_SEED, SEED_MAX - SCHEDULES_MAX);
   return Array.from({ length: wholeNumber("count", countText, SCHEDULES_MAX) }, (_, at) => first + at);
 }
 

@@ -1,14 +1,15 @@
-/** Plays a schedule on a lab, and returns the history. No operator helps: the only commands are the schedule's switchovers. */
+/** Plays a schedule on a lab, and returns the history. No operator helps: the only commands are those of the schedule. */
 import { Application } from "./application.js";
 import { Clients } from "./clients.js";
-import { effectsOf } from "./effects.js";
+import { effectsOf, stagesOf } from "./effects.js";
+import type { Roles } from "./effects.js";
 import { NO_PROBLEMS } from "./history.js";
-import type { History, Status } from "./history.js";
+import type { Effect, History, Status } from "./history.js";
 import { Injector } from "./injector.js";
 import { LIMITS } from "./judge/limits.js";
 import type { Lab, Run } from "./lab.js";
 import { LAYOUTS, SETTINGS } from "./schedule.js";
-import type { Fault, Schedule } from "./schedule.js";
+import type { Fault, Host, Schedule } from "./schedule.js";
 
 const POLL_MS = 20;
 const START_MAX_MS = 60_000;
@@ -53,13 +54,16 @@ class Player {
   readonly #injector: Injector;
   readonly #statuses: Status[] = [];
   readonly #healing = new AbortController();
+  readonly #ending = new AbortController();
+  /** The faults that never heal. Each promise resolves after `stop`. */
+  readonly #permanent: { readonly effects: readonly Effect[]; readonly recorded: Promise<void> }[] = [];
   #isStopped = false;
 
   constructor(lab: Lab) {
     this.#lab = lab;
-    this.#clients = new Clients(lab);
-    this.#application = new Application(lab);
     this.#injector = new Injector(lab);
+    this.#clients = new Clients(lab, () => this.#injector.isIdle);
+    this.#application = new Application(lab);
   }
 
   async play(faults: readonly Fault[]): Promise<History> {
@@ -77,14 +81,17 @@ class Player {
 
     const healedMs = lab.nowMs();
     await this.#until(
-      () => application.writingMs(healedMs) > OUTAGE_MS && clients.isReplicating(healedMs),
+      () =>
+        application.writingMs(healedMs) > OUTAGE_MS &&
+        clients.isReplicating(this.#survivors(clients.latest?.host), healedMs),
       PATIENCE_MS,
     );
     application.stop();
     clients.stopWriting();
     const endMs = lab.nowMs();
-    await this.#until(() => clients.hasReadAll(endMs), FINAL_READ_MAX_MS);
+    await this.#until(() => clients.hasRead(this.#survivors(), endMs), FINAL_READ_MAX_MS);
     this.stop();
+    await Promise.all(this.#permanent.map(({ recorded }) => recorded));
     await this.#queryStatus();
     return {
       setup: lab.setup,
@@ -101,7 +108,9 @@ class Player {
 
   stop(): void {
     this.#isStopped = true;
+    this.#injector.stop();
     this.#healing.abort();
+    this.#ending.abort();
     this.#clients.stop();
     this.#application.stop();
   }
@@ -118,14 +127,11 @@ class Player {
       if (fault.isOmitted) continue;
       this.#stepsMs.push(lab.nowMs());
       const roles = { primary: clients.latest?.host ?? "h1", leader: lab.leader() };
-      const injected = this.#injector.inject(fault, effectsOf(fault, lab, roles), this.#healing.signal);
-      // A failure is thrown below, and must not count as unhandled until then.
-      injected.catch(() => undefined);
-      running.push(injected);
-      lastChangeMs = Math.max(
-        lastChangeMs,
-        lab.nowMs() + (fault.durationMs === "lasting" ? 0 : fault.durationMs),
-      );
+      for (const stage of stagesOf(fault)) {
+        running.push(...this.#start(stage, roles));
+        const durationMs = typeof stage.durationMs === "number" ? stage.durationMs : 0;
+        lastChangeMs = Math.max(lastChangeMs, lab.nowMs() + stage.delayMs + durationMs);
+      }
     }
     await lab.sleep(Math.max(0, lastChangeMs - lab.nowMs()));
     const isLasting = faults.some(({ durationMs, isOmitted }) => durationMs === "lasting" && !isOmitted);
@@ -136,6 +142,32 @@ class Player {
     this.#stepsMs.push(lab.nowMs());
     this.#healing.abort();
     await Promise.all(running);
+  }
+
+  /** Returns the fault's end, unless it never heals. */
+  #start(stage: Fault, roles: Roles): readonly Promise<void>[] {
+    const effects = effectsOf(stage, this.#lab, roles);
+    const isPermanent = stage.durationMs === "forever";
+    const { signal } = isPermanent ? this.#ending : this.#healing;
+    const inject = (): Promise<void> => this.#injector.inject(stage, effects, signal);
+    const recorded = stage.delayMs === 0 ? inject() : this.#lab.sleep(stage.delayMs).then(inject);
+    // A failure is thrown later, and must not count as unhandled until then.
+    recorded.catch(() => undefined);
+    if (isPermanent) this.#permanent.push({ effects, recorded });
+    return isPermanent ? [] : [recorded];
+  }
+
+  /** The servers that no permanent fault stops, or keeps from replicating from `primary`. */
+  #survivors(primary?: Host): readonly Host[] {
+    const effects = this.#permanent.flatMap((fault) => fault.effects);
+    const isLost = (host: Host, effect: Effect): boolean => {
+      if ("program" in effect) return effect.host === host && effect.program === "redis";
+      if ("to" in effect) return [effect.host, effect.to].every((each) => each === host || each === primary);
+      return primary !== undefined && effect.host === host && ["blocked", "hidden"].includes(effect.state);
+    };
+    return LAYOUTS[this.#lab.setup.layout].servers.filter(
+      (host) => !effects.some((each) => isLost(host, each)),
+    );
   }
 
   /** A lasting warning would satisfy rule 6 whatever happened later. */

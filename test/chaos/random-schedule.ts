@@ -6,10 +6,10 @@ import type { Action, Fault, Host, Program, Schedule, Setup, Target } from "./sc
 
 const FAULTS_MAX = 6;
 /** An entry that is listed twice is twice as likely. */
-const KINDS: readonly Action["kind"][] = [
+const KINDS = [
   ...(["crash", "crash", "stop", "stall", "stall", "starve", "powerLoss", "powerLoss", "freeze"] as const),
   ...(["cut", "cut", "cut", "switchover", "fullSync"] as const),
-];
+] as const;
 const TARGETS: readonly Target[] = [
   ...(["primary", "primary", "primary", "first replica", "first replica", "second replica"] as const),
   ...(["second replica", "replicas", "replicas", "leader", "primary's zone", "next zone"] as const),
@@ -76,7 +76,7 @@ export function randomSetup(
 
 export type UntimedFault = Action & Pick<Fault, "target" | "durationMs">;
 
-function randomFault(dice: Dice, kind: Action["kind"]): UntimedFault {
+function randomFault(dice: Dice, kind: (typeof KINDS)[number]): UntimedFault {
   if (kind === "fullSync") return { kind, target: "primary", durationMs: 0 };
   if (kind === "switchover")
     return { kind, target: dice.pick(["first replica", "second replica"] as const), durationMs: 0 };
@@ -136,7 +136,7 @@ function randomStart(dice: Dice, previous: Fault | undefined): Pick<Fault, "afte
   if (dice.chance(kind === "fullSync" ? 0.7 : maySync ? 0.1 : 0))
     return { after: "sync", delayMs: dice.spread(10, 1_000) };
   if (mayPromote && dice.chance(0.25)) return { after: "promotion", delayMs: dice.spread(1, 2_000) };
-  const endMs = durationMs === "lasting" ? 0 : durationMs;
+  const endMs = typeof durationMs === "number" ? durationMs : 0;
   const nearEndMs = Math.max(0, endMs + dice.pick([-1, 1]) * dice.spread(20, 1_500));
   return {
     after: "previous",

@@ -82,6 +82,10 @@ export class Scene {
     return this.cut(host, peers, period).#disturb("cut", period, { state: "hidden", host });
   }
 
+  block(host: Host, period: Seconds): this {
+    return this.#disturb("block", period, { state: "blocked", host });
+  }
+
   switchover(host: Host, period: Seconds): this {
     return this.#disturb("switchover", period, { state: "switchover", host });
   }
@@ -165,7 +169,10 @@ export class Scene {
     const isHidden = ({ host, sentMs }: Write): boolean =>
       disturbances.some(
         (each) =>
-          each.state === "hidden" && each.host === host && each.fromMs <= sentMs && sentMs < each.untilMs,
+          ["hidden", "blocked"].includes(each.state) &&
+          each.host === host &&
+          each.fromMs <= sentMs &&
+          sentMs < each.untilMs,
       );
     const servedMs = writes
       .filter((write) => write.isAcknowledged && !isHidden(write))

@@ -27,6 +27,9 @@ export const SETTINGS = { downAfterMs: 5_000, maxLagMs: 5_000 } as const;
 /** How often a server with RDB persistence saves. */
 export const SAVE_EVERY_MS = 10_000;
 
+/** `min-replicas-max-lag`, where `min-replicas-to-write` is set. */
+export const MIN_REPLICAS_LAG_MS = 2_000;
+
 /** The longest pause of a starved program. */
 export const STARVED_PAUSE_MAX_MS = 2_000;
 
@@ -47,6 +50,8 @@ export type Setup = {
   readonly primary: Host | null;
   /** The host of the Raft leader at the start. */
   readonly leader: Host;
+  /** Every server has `min-replicas-to-write 1`. */
+  readonly needsReplica?: true;
   /** Only with `--wait-replicas`. Without it, the clients confirm with `WAIT 1`. */
   readonly wait?: Wait;
 };
@@ -97,15 +102,29 @@ export type Action =
   /** The operator requests a switchover to the target. */
   | { readonly kind: "switchover" }
   /** A burst of writes overflows the replicas' buffers and the backlog. */
-  | { readonly kind: "fullSync" };
+  | { readonly kind: "fullSync" }
+  /** The target's firewall drops all packets from other hosts to the Redis port. */
+  | { readonly kind: "block" }
+  /** The agent and the coordinator stop or hang `leadMs` before Redis. Then the host has no power for the fault's duration. */
+  | { readonly kind: "shutdown" | "slowDeath"; readonly leadMs: number }
+  /** All keys but the list of writes are deleted, or expire after `ttlMs`. */
+  | { readonly kind: "deleteKeys"; readonly ttlMs: number }
+  /** The clients change no data, apart from one write to each new primary. */
+  | { readonly kind: "idle" }
+  /** `nodes drain`, and at the end `nodes enable`. */
+  | { readonly kind: "drain" }
+  /** The server is stopped and `nodes remove` runs. At the end an empty, fenced server starts there, and `nodes add` runs. */
+  | { readonly kind: "remove" }
+  /** `config apply` with another name for the cluster, or with settings that no rule depends on. */
+  | { readonly kind: "rename" | "reconfigure" };
 
 export type Fault = Action & {
   readonly target: Target;
   /** `previous`: the start of the previous fault. An event that does not happen is skipped after a while. */
   readonly after: "previous" | "promotion" | "sync";
   readonly delayMs: number;
-  /** A `lasting` fault ends when writes have resumed, or when they should have. */
-  readonly durationMs: number | "lasting";
+  /** A `lasting` fault ends when writes have resumed, or when they should have. A fault that lasts `forever` never heals. */
+  readonly durationMs: number | "lasting" | "forever";
   /** Left out by shrinking. Its delay stays, so that the other faults keep their times. */
   readonly isOmitted?: true;
 };

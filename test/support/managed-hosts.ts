@@ -27,6 +27,8 @@ export type ManagedHostsOptions = {
   readonly zoneOf?: (host: RedisHost) => string;
   /** A command that execs each program. */
   readonly wrapper?: readonly string[];
+  /** The built checkout whose programs run. Default: this one. */
+  readonly root?: string | undefined;
   /** Called at every start of a program. */
   readonly onLaunch?: (host: RedisHost, service: "agent" | "coordinator", running: RunningProgram) => void;
 };
@@ -53,6 +55,7 @@ export async function installClusterduck(
     servers = hosts,
     zoneOf,
     wrapper = [],
+    root,
     onLaunch,
   }: ManagedHostsOptions,
 ) {
@@ -60,7 +63,13 @@ export async function installClusterduck(
     const file = join(host.folder, `${service}.yaml`);
     writeFileSync(file, JSON.stringify(config));
     host.install(service, () => {
-      const running = runProgram(`duck-${service}`, ["-c", file], process.env, [...wrapper, ...host.prefix]);
+      const running = runProgram(
+        `duck-${service}`,
+        ["-c", file],
+        process.env,
+        [...wrapper, ...host.prefix],
+        root,
+      );
       onLaunch?.(host, service, running);
       return running;
     });

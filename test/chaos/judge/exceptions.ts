@@ -1,5 +1,5 @@
 /** Whether one of the four exceptions in finding.ts holds during an outage, by what really happened to the servers. */
-import type { Disturbance, Read, Write } from "../history.js";
+import type { Read, Write } from "../history.js";
 import { SETTINGS } from "../schedule.js";
 import type { Host } from "../schedule.js";
 import { isUnattended } from "./assumptions.js";
@@ -67,23 +67,31 @@ export class Loss {
     });
   }
 
-  /** The old primary is silent, its agent has failed, and the coordinators had no chance to see it stop. */
+  /** The old primary is silent, nothing would stop it, and the coordinators had no chance to see it stop. */
   #mayStillWrite(atMs: number): boolean {
-    const { timeline, reigns } = this.#evidence;
+    const { history, timeline, reigns } = this.#evidence;
     const host = this.#primary;
     const hasAgent = !this.#withoutAgent.some(({ fromMs, untilMs }) => fromMs <= atMs && atMs <= untilMs);
     if (hasAgent || timeline.reachesMajority(host, "redis", atMs)) return false;
-    const stoppedMs = reigns.findLast((each) => each.host === host && each.first.endedMs <= atMs)?.failed
-      ?.endedMs;
-    const unseen = { fromMs: stoppedMs ?? Infinity, untilMs: atMs };
-    const isVisible = (tickMs: number): boolean =>
-      timeline.isInMajority(host, tickMs) && !timeline.of(host, "redis", moment(tickMs)).some(isStall);
-    return !periodsOf(unseen, isVisible).some((period) => lengthOf(period) >= GLIMPSE_MS);
+    // `min-replicas-to-write` stops it, unless a silent replica may be on its side.
+    const replicas = timeline.servers.filter((each) => each !== host);
+    if (history.setup.needsReplica && replicas.every((each) => this.#isVisible(each, atMs))) return false;
+    const reign = reigns.findLast((each) => each.host === host && each.first.endedMs <= atMs);
+    const stopped = { fromMs: reign?.failed?.endedMs ?? Infinity, untilMs: atMs };
+    return !periodsOf(stopped, (tickMs) => this.#isVisible(host, tickMs)).some(
+      (period) => lengthOf(period) >= GLIMPSE_MS,
+    );
   }
-}
 
-function isStall({ state }: Disturbance): boolean {
-  return state === "stalled";
+  /** The server responds to the coordinators, or its host refuses their connections. */
+  #isVisible(host: Host, atMs: number): boolean {
+    const { timeline } = this.#evidence;
+    return (
+      timeline.isInMajority(host, atMs) &&
+      !timeline.is(host, "blocked", atMs) &&
+      timeline.of(host, "redis", moment(atMs)).every(({ state }) => state === "down")
+    );
+  }
 }
 
 /** Returns the loss that is the latest at a given time. Null before the first write. */
@@ -91,7 +99,7 @@ export function lossesOf(evidence: Evidence): (atMs: number) => Loss | null {
   const { history, timeline } = evidence;
   const losses = new Map<Write, Loss>();
   const writes = history.writes.filter(
-    ({ host, isAcknowledged, sentMs }) => isAcknowledged && !timeline.is(host, "hidden", sentMs),
+    ({ host, isAcknowledged, sentMs }) => isAcknowledged && !timeline.isHidden(host, sentMs),
   );
   return (atMs) => {
     const last = writes.findLast(({ endedMs }) => endedMs <= atMs);

@@ -319,6 +319,21 @@ describe("writable in time", () => {
     ]);
   });
 
+  test("a primary with a blocked port must be replaced, although its agent works", () => {
+    const blocked = (): Scene => healthy().block("h1", [10, 60]);
+
+    assert.deepEqual(findingsOf(blocked().primary("h1", [10, 60])), ["writable-in-time"]);
+    assert.deepEqual(findingsOf(blocked().primary("h1", [10, 15]).primary("h2", [16, 60], "h3")), []);
+  });
+
+  test("min-replicas-to-write stops a primary without an agent, unless a replica may be on its side", () => {
+    const silent = (): Scene =>
+      healthy({ layout: "zones", needsReplica: true }).stall("h1", "agent", [5, 60]).powerOff("h1", [10, 60]);
+
+    assert.deepEqual(findingsOf(silent()), ["writable-in-time"]);
+    assert.deepEqual(findingsOf(silent().isolate("h2", [10, 60])), ["writable-in-time (unfenced-primary)"]);
+  });
+
   test("beside Sentinel, the time counts from when its application writes again", () => {
     const sentinel = (at: number): History => lost().primary("h2", [at, 60]).history();
 

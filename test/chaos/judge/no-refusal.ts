@@ -38,12 +38,16 @@ export function judgeNoRefusal(evidence: Evidence): readonly Breach[] {
   });
 }
 
-/** A cause is an exit, a switchover, or a loss of support that is longer than a harmless fault. */
+/** A cause is an exit, a switchover, a drain, `min-replicas-to-write`, or a loss of support that is longer than a harmless fault. */
 function hasCause(evidence: Evidence, { host, first }: Reign, refusedMs: number): boolean {
   const { timeline } = evidence;
   const recently = { fromMs: refusedMs - LIMITS.aftermathMs, untilMs: refusedMs };
   if (timeline.downtimes(host, recently).some(({ untilMs }) => untilMs > first.endedMs)) return true;
   if (timeline.during(recently).some(({ state }) => state === "switchover")) return true;
+  if (timeline.during(recently).some((each) => each.state === "drain" && each.host === host)) return true;
+  const isAlone = (atMs: number): boolean =>
+    !timeline.servers.some((each) => each !== host && follows(evidence, each, host, atMs));
+  if (evidence.history.setup.needsReplica && ticks(recently).some(isAlone)) return true;
   const around = {
     fromMs: recently.fromMs - SETTINGS.downAfterMs,
     untilMs: refusedMs + SETTINGS.downAfterMs,
@@ -60,6 +64,7 @@ function isSupported(evidence: Evidence, primary: Host, atMs: number): boolean {
   const { timeline } = evidence;
   return (
     timeline.runs(primary, "redis", atMs) &&
+    !timeline.is(primary, "blocked", atMs) &&
     (timeline.reachesMajority(primary, "agent", atMs) || isFollowed(evidence, primary, atMs))
   );
 }
@@ -76,6 +81,7 @@ function follows({ timeline, datasets }: Evidence, replica: Host, primary: Host,
   const interruptions = timeline.during({ fromMs: -Infinity, untilMs: atMs }).filter((each) => {
     if (each.state === "cut") return pair.includes(each.host) && pair.includes(each.to);
     if ("program" in each) return each.program === "redis" && pair.includes(each.host);
+    if (each.state === "blocked") return each.host === primary;
     return each.state === "switchover" || each.state === "fullSync";
   });
   const sinceMs = Math.max(...interruptions.map(({ untilMs }) => untilMs));

@@ -20,7 +20,7 @@ export class Timeline {
     this.servers = layout.servers;
     this.#coordinators = layout.coordinators;
     this.#disturbances = disturbances.map((each) => {
-      const backoffMs = ["cut", "hidden"].includes(each.state)
+      const backoffMs = ["cut", "hidden", "blocked"].includes(each.state)
         ? Math.min(each.untilMs - each.fromMs, LIMITS.reconnectMs)
         : 0;
       return { ...each, untilMs: each.untilMs + backoffMs };
@@ -66,7 +66,12 @@ export class Timeline {
 
   /** Whether the server runs, and the application can connect to it. */
   serves(host: Host, atMs: number): boolean {
-    return this.runs(host, "redis", atMs) && !this.is(host, "hidden", atMs);
+    return this.runs(host, "redis", atMs) && !this.isHidden(host, atMs);
+  }
+
+  /** Whether the application's packets to the server are dropped. */
+  isHidden(host: Host, atMs: number): boolean {
+    return this.is(host, "hidden", atMs) || this.is(host, "blocked", atMs);
   }
 
   is(host: Host, state: Disturbance["state"], atMs: number): boolean {
@@ -75,6 +80,7 @@ export class Timeline {
 
   /** Whether the program runs, and reaches a majority of the coordinators that also reach each other. */
   reachesMajority(host: Host, program: Program, atMs: number): boolean {
+    if (program === "redis" && this.is(host, "blocked", atMs)) return false;
     return this.isInMajority(host, atMs) && this.runs(host, program, atMs);
   }
 
@@ -124,7 +130,8 @@ export class Timeline {
 
   /** Whether a server responds to a majority of the coordinators, or would if they ran. */
   responds(host: Host, atMs: number): boolean {
-    const isConnected = this.#coordinators.every((each) => this.connects(each, host, atMs));
+    const isConnected =
+      !this.is(host, "blocked", atMs) && this.#coordinators.every((each) => this.connects(each, host, atMs));
     return this.reachesMajority(host, "redis", atMs) || (isConnected && this.runs(host, "redis", atMs));
   }
 

@@ -1,5 +1,6 @@
 /** Rule 5: the application writes again at most 15 s later than with Sentinel, plus the wait for missing data. */
 import type { History } from "../history.js";
+import type { Host } from "../schedule.js";
 import { lossesOf } from "./exceptions.js";
 import { EXCEPTIONS, seconds } from "./finding.js";
 import type { Breach, Evidence } from "./finding.js";
@@ -56,6 +57,9 @@ function sentinelServes({ stepsMs }: History, sentinel: History, atMs: number): 
 }
 
 /** Stands in for Sentinel, and demands more: it needs no time, no quorum and no data. */
-function couldServe({ timeline }: Evidence, atMs: number): boolean {
-  return timeline.servers.some((host) => timeline.serves(host, atMs));
+function couldServe({ timeline, history }: Evidence, atMs: number): boolean {
+  const running = timeline.servers.filter((host) => timeline.serves(host, atMs));
+  const hasReplica = (host: Host): boolean =>
+    running.some((other) => other !== host && timeline.connects(host, other, atMs));
+  return running.some((host) => !history.setup.needsReplica || hasReplica(host));
 }

@@ -43,6 +43,10 @@ export class RealClient implements LabClient {
     await this.#redis.rpush(WRITES_KEY, id);
   }
 
+  async touch(): Promise<void> {
+    await this.#redis.del("absent");
+  }
+
   async confirm({ replicas, isAof }: Wait, timeoutMs: number): Promise<boolean> {
     if (!isAof) return (await this.#redis.wait(replicas, timeoutMs)) >= replicas;
     this.#options.onWaitAof?.(this.#lastWrite);

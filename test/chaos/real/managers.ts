@@ -1,5 +1,7 @@
 /** The two systems that can manage a real lab's servers: the built clusterduck programs, and Sentinel. */
 import { execFile } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
@@ -7,7 +9,8 @@ import { installClusterduck } from "../../support/managed-hosts.js";
 import type { RunningProgram } from "../../support/program.js";
 import type { CleanupContext, RedisHost, Service } from "../../support/redis-hosts.js";
 import { installSentinels } from "../../support/sentinel-hosts.js";
-import type { StatusOutput } from "../lab.js";
+import { Intent } from "../intent.js";
+import type { Operation, StatusOutput } from "../lab.js";
 import { LAYOUTS, SETTINGS, hostsOf, waitOf, zoneOf } from "../schedule.js";
 import type { Host, Layout, Program, Setup } from "../schedule.js";
 
@@ -18,17 +21,26 @@ export interface Manager {
   untilStarted(host: Host, program: Program): Promise<void>;
   leader(): Host;
   switchOver(to: Host): Promise<void>;
+  operate(operation: Operation): Promise<boolean>;
+  /** The names that the cluster may have now, the newest first. */
+  names(): readonly string[];
   status(host: Host): Promise<StatusOutput>;
   /** What the programs have logged, apart from their files named `*.log`. */
   log(): readonly LogLine[];
 }
 
 export type LogLine = { readonly wallMs: number; readonly text: string };
-type Start = (context: CleanupContext, setup: Setup, hostAt: (host: Host) => RedisHost) => Promise<Manager>;
+type Start = (
+  context: CleanupContext,
+  setup: Setup,
+  hostAt: (host: Host) => RedisHost,
+  checkout: string | null,
+) => Promise<Manager>;
 
-const DUCKCTL = fileURLToPath(new URL("../../../bin/duckctl.js", import.meta.url));
+const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 
-export const startClusterduck: Start = async (context, setup, hostAt) => {
+export const startClusterduck: Start = async (context, setup, hostAt, checkout) => {
+  const root = checkout ?? ROOT;
   const { servers, coordinators }: Layout = LAYOUTS[setup.layout];
   const hosts = hostsOf(setup);
   const wait = waitOf(setup);
@@ -47,17 +59,34 @@ export const startClusterduck: Start = async (context, setup, hostAt) => {
     zoneOf: ({ name }) => zoneOf(setup, name as Host),
     // Linux shares the CPU between sessions, so the threads of programs that start do not starve those on other hosts.
     wrapper: ["setsid"],
+    root,
     onLaunch: ({ name }, program, running) => launched.push({ host: name as Host, program, running }),
   });
-  /** Resolves with the output, or with the error message if the command fails. */
-  const duckctl = (server: string | undefined, ...args: readonly string[]): Promise<string> =>
-    promisify(execFile)(process.execPath, [DUCKCTL, ...args], {
+  /** The output is the error message if the command fails. */
+  const duckctl = (server: string | undefined, ...args: readonly string[]) =>
+    promisify(execFile)(process.execPath, [join(root, "bin/duckctl.js"), ...args], {
       // duckctl would otherwise read the contexts of the user who runs the test.
       env: { ...managed.env, DUCK_SERVER: server, HOME: managed.authority.folder },
     }).then(
-      ({ stdout }) => stdout,
-      (thrown: { readonly stderr: string }) => thrown.stderr,
+      ({ stdout }) => ({ isDone: true, output: stdout }),
+      (thrown: { readonly stderr: string }) => ({ isDone: false, output: thrown.stderr }),
     );
+  const intent = new Intent(servers);
+  const commands: LogLine[] = [];
+  const argumentsOf = (operation: Operation): readonly string[] => {
+    if ("host" in operation) {
+      const flags = { drain: ["--yes"], enable: [], remove: ["--yes"], add: ["--if-absent"] }[operation.kind];
+      return ["nodes", operation.kind, intent.name, hostAt(operation.host).addr, ...flags];
+    }
+    const file = join(managed.authority.folder, `${operation.kind}.yaml`);
+    const cluster = {
+      ...managed.cache,
+      failover_policy: { ...managed.cache.failover_policy, busy_timeout: `${intent.busyTimeoutMs}ms` },
+      nodes: intent.servers.map((host) => hostAt(host).addr),
+    };
+    writeFileSync(file, JSON.stringify({ clusters: { [intent.name]: cluster } }));
+    return ["config", "apply", file, "--yes"];
+  };
   return {
     serviceOf: (program) => program,
     untilReady: async (primary) => {
@@ -78,9 +107,20 @@ export const startClusterduck: Start = async (context, setup, hostAt) => {
       return terms.sort((left, right) => right.term - left.term)[0]?.host ?? setup.leader;
     },
     switchOver: async (to) =>
-      void (await duckctl(managed.env.DUCK_SERVER, "nodes", "promote", "cache", hostAt(to).addr)),
+      void (await duckctl(managed.env.DUCK_SERVER, "nodes", "promote", intent.name, hostAt(to).addr)),
+    operate: async (operation) => {
+      intent.update(operation);
+      const args = argumentsOf(operation);
+      const { isDone, output } = await duckctl(managed.env.DUCK_SERVER, ...args, "--timeout", "3s");
+      commands.push({
+        wallMs: Date.now(),
+        text: `OPERATOR ${args.join(" ")}: ${output.replaceAll(/\s+/g, " ")}`,
+      });
+      return isDone;
+    },
+    names: () => [...new Set([intent.name, "cache"])],
     status: async (host) => {
-      const output = await duckctl(
+      const { output } = await duckctl(
         managed.coordinators[coordinators.indexOf(host)],
         "status",
         "--timeout",
@@ -91,12 +131,14 @@ export const startClusterduck: Start = async (context, setup, hostAt) => {
       return { text, problems: problems.map((problem) => problem.replaceAll(/( \(for \w+\))?\s+/g, " ")) };
     },
     log: () =>
-      launched.flatMap(({ host, program, running }) =>
-        running.events.map(({ time, event, level: _level, program: _program, part: _part, ...fields }) => ({
-          wallMs: Date.parse(String(time)),
-          text: `${host} ${program} ${event} ${JSON.stringify(fields)}`,
-        })),
-      ),
+      launched
+        .flatMap(({ host, program, running }) =>
+          running.events.map(({ time, event, level: _level, program: _program, part: _part, ...fields }) => ({
+            wallMs: Date.parse(String(time)),
+            text: `${host} ${program} ${event} ${JSON.stringify(fields)}`,
+          })),
+        )
+        .concat(commands),
   };
 };
 
@@ -122,6 +164,8 @@ export const startSentinel: Start = async (context, setup, hostAt) => {
       const sentinel = sentinels.find(({ status }) => status === "ready");
       sentinel?.call("SENTINEL", "FAILOVER", "cache").catch(() => undefined);
     },
+    operate: async () => true,
+    names: () => ["cache"],
     status: async () => ({ text: "", problems: [] }),
     log: () => [],
   };

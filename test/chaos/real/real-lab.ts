@@ -7,11 +7,11 @@ import { atEnd, withCleanup } from "../../support/at-end.js";
 import { DATA_PARENT } from "../../support/data-parent.js";
 import { needProgram } from "../../support/needs.js";
 import { NO_NETWORK_FAULTS, TEST_HOST, createNetwork } from "../../support/netns.js";
-import type { Network } from "../../support/netns.js";
+import type { Network, NetworkFaults } from "../../support/netns.js";
 import { REDIS_PORT, RedisHost, SENTINEL_PORT } from "../../support/redis-hosts.js";
 import type { CleanupContext, Service } from "../../support/redis-hosts.js";
 import { until } from "../../support/until.js";
-import type { Lab, LabClient, Link, Run, StatusOutput } from "../lab.js";
+import type { Lab, LabClient, LaunchOptions, Link, Operation, Run, StatusOutput } from "../lab.js";
 import { play } from "../play.js";
 import { LAYOUTS, hostsOf } from "../schedule.js";
 import type { Host, Layout, Program, Schedule, Setup } from "../schedule.js";
@@ -36,15 +36,20 @@ type Parts = {
 };
 
 /** Plays a schedule on new hosts, and removes them afterwards. */
-export function playReal(schedule: Schedule, manager: Lab["manager"] = "clusterduck"): Promise<Run> {
+export function playReal(schedule: Schedule, manager: Lab["manager"], checkout: string | null): Promise<Run> {
   const { setup } = schedule;
   // Sentinel needs a primary to start from, and would never promote a server that starts fenced.
   const own =
     manager === "sentinel" ? { ...setup, startsFenced: false, primary: setup.primary ?? "h1" } : setup;
-  return withCleanup(async (context) => play(schedule, await startLab(context, own, manager)));
+  return withCleanup(async (context) => play(schedule, await startLab(context, own, manager, checkout)));
 }
 
-async function startLab(context: CleanupContext, setup: Setup, manager: Lab["manager"]): Promise<Lab> {
+async function startLab(
+  context: CleanupContext,
+  setup: Setup,
+  manager: Lab["manager"],
+  checkout: string | null,
+): Promise<Lab> {
   needProgram(`${setup.server}-server`);
   const folder = mkdtempSync(join(DATA_PARENT, "duck-chaos-"));
   atEnd(context, () => rmSync(folder, { recursive: true, force: true, maxRetries: 20 }));
@@ -63,7 +68,12 @@ async function startLab(context: CleanupContext, setup: Setup, manager: Lab["man
   for (const server of servers.values()) server.launch({ isFenced: setup.primary === null });
   const syncing = setInterval(() => servers.forEach((server) => server.sync()), FSYNC_EVERY_MS);
   atEnd(context, () => clearInterval(syncing));
-  const system = await (manager === "sentinel" ? startSentinel : startClusterduck)(context, setup, hostAt);
+  const system = await (manager === "sentinel" ? startSentinel : startClusterduck)(
+    context,
+    setup,
+    hostAt,
+    checkout,
+  );
   return new RealLab(setup, manager, { context, folder, network, hosts, servers, system });
 }
 
@@ -118,8 +128,11 @@ class RealLab implements Lab {
 
   async findPrimary(host: Host, timeoutMs: number): Promise<Host | null> {
     const addr = `${this.#host(host).ip}:${SENTINEL_PORT}`;
-    const reply = await this.#remote.call(addr, timeoutMs, "SENTINEL", "get-master-addr-by-name", "cache");
-    return Array.isArray(reply) ? this.#hostAt(String(reply[0])) : null;
+    for (const name of this.#parts.system.names()) {
+      const reply = await this.#remote.call(addr, timeoutMs, "SENTINEL", "get-master-addr-by-name", name);
+      if (Array.isArray(reply)) return this.#hostAt(String(reply[0]));
+    }
+    return null;
   }
 
   async writeRemotely(host: Host, timeoutMs: number): Promise<boolean> {
@@ -134,7 +147,7 @@ class RealLab implements Lab {
     this.#host(host).signal(signal, ...this.#services(program));
   }
 
-  async launch(host: Host, program: Program, options: { readonly isWiped: boolean }): Promise<void> {
+  async launch(host: Host, program: Program, options: LaunchOptions): Promise<void> {
     await this.#host(host).stop("SIGKILL", ...this.#services(program));
     if (program === "redis") this.#parts.servers.get(host)?.launch(options);
     else this.#host(host).start(...this.#services(program));
@@ -159,11 +172,11 @@ class RealLab implements Lab {
 
   cut(links: readonly Link[]): Promise<void> {
     // The operator's commands come from the application's address, and must still arrive.
-    const cuts = links.map(([from, to]) =>
-      from === "application"
-        ? ([TEST_HOST, to, [REDIS_PORT, SENTINEL_PORT]] as const)
-        : ([from, to] as const),
-    );
+    const cuts = links.map(([from, to, onlyPort]): NetworkFaults["cuts"][number] => {
+      const source = from === "application" ? TEST_HOST : from;
+      if (onlyPort === "redis") return [source, to, [REDIS_PORT]];
+      return from === "application" ? [source, to, [REDIS_PORT, SENTINEL_PORT]] : [source, to];
+    });
     return this.#parts.network.become({ ...NO_NETWORK_FAULTS, cuts });
   }
 
@@ -173,6 +186,14 @@ class RealLab implements Lab {
 
   async forceFullSync(primary: Host): Promise<void> {
     await Promise.race([this.#parts.servers.get(primary)?.overflowReplicas(), delay(COMMAND_TIMEOUT_MS)]);
+  }
+
+  async deleteKeys(primary: Host, ttlMs: number): Promise<void> {
+    await Promise.race([this.#parts.servers.get(primary)?.expireKeys(ttlMs), delay(COMMAND_TIMEOUT_MS)]);
+  }
+
+  operate(operation: Operation): Promise<boolean> {
+    return this.#parts.system.operate(operation);
   }
 
   async status(host: Host): Promise<StatusOutput> {

@@ -12,7 +12,7 @@ import { join } from "node:path";
 
 import { REDIS_PORT } from "../../support/redis-hosts.js";
 import type { RedisHost } from "../../support/redis-hosts.js";
-import { SAVE_EVERY_MS } from "../schedule.js";
+import { MIN_REPLICAS_LAG_MS, SAVE_EVERY_MS } from "../schedule.js";
 import type { Setup } from "../schedule.js";
 import { WRITES_KEY } from "./client.js";
 
@@ -26,6 +26,8 @@ end`;
 const BURST_SCRIPT = `local value = string.rep("x", ${BACKLOG_BYTES / 16})
 for i = 1, 64 do redis.call("SET", "burst", value) end
 redis.call("DEL", "burst")`;
+/** A TTL of 0 deletes the key. */
+const EXPIRE_SCRIPT = `for _, key in ipairs(redis.call("KEYS", "*:*")) do redis.call("PEXPIRE", key, ARGV[1]) end`;
 const AOF_FOLDER = "appendonlydir";
 
 export class RealServer {
@@ -54,6 +56,9 @@ export class RealServer {
       `rdb-key-save-delay ${BALLAST.saveDelayUs}`,
       // A server responds while it loads, as it would with a large dataset.
       "loading-process-events-interval-bytes 4096",
+      ...(setup.needsReplica
+        ? ["min-replicas-to-write 1", `min-replicas-max-lag ${MIN_REPLICAS_LAG_MS / 1_000}`]
+        : []),
       ...(source === undefined ? [] : [`replicaof ${source.ip} ${REDIS_PORT}`]),
     ];
     writeFileSync(join(host.folder, "redis.conf"), `${lines.join("\n")}\n`);
@@ -84,6 +89,11 @@ export class RealServer {
       .exec()
       .catch(() => undefined);
     client.disconnect();
+  }
+
+  /** Spares the list of writes. Does nothing if the server is down or is not a primary. */
+  async expireKeys(ttlMs: number): Promise<void> {
+    await this.host.call("EVAL", EXPIRE_SCRIPT, "0", String(ttlMs));
   }
 
   /** Call once per second. With `appendfsync everysec`, this much of the AOF survives a power loss. */

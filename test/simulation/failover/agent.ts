@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { create } from "@bufbuild/protobuf";
 import type { Logger } from "../../../common/logging/logger.js";
 import type { CheckConfig } from "../../../common/config/checks/index.js";
@@ -12,6 +13,8 @@ import { SimulatedProcess } from "./process.js";
 import type { SimulatedRedis } from "./redis.js";
 
 export const SAVE_MS = 5;
+
+type Assignment = Parameters<Fencers["assign"]>[0];
 
 export type SimulatedAgentOptions = {
   readonly network: FailoverNetwork;
@@ -40,6 +43,9 @@ export class SimulatedAgent {
   #stopping!: AbortController;
   #isRequestScheduled = false;
   #mode = "auto";
+  /** Null while the cluster has its first name and nodes. */
+  #assigned: Assignment | null = null;
+  #assignedIndex = 0;
   #timeOriginMs = 0;
   /** The number of the current process. */
   boot = 0;
@@ -97,6 +103,7 @@ export class SimulatedAgent {
 
   /** The agent fences its server only with `failover: auto`. */
   assign(mode = this.#mode, firstLeaseMs?: number): void {
+    if (this.#assigned !== null) return this.process.run(() => this.#fencers.assign(this.#assigned ?? []));
     const { cluster, checks, redis, others } = this.#options;
     const node = {
       node: { cluster, addr: redis.addr },
@@ -107,6 +114,16 @@ export class SimulatedAgent {
     this.#mode = mode;
     const guard = { auto: { guard: { others, firstLeaseMs } }, observe: { observedGuard: { others } } }[mode];
     this.process.run(() => this.#fencers.assign([{ ...node, ...guard }]));
+  }
+
+  /** Replaces the assignment by that of a newer state. It outlasts restarts. */
+  reassign(index: number, nodes: Assignment): void {
+    if (index <= this.#assignedIndex) return;
+    this.#assignedIndex = index;
+    if (isDeepStrictEqual(nodes, this.#assigned)) return;
+    this.#assigned = nodes;
+    this.#mode = "auto";
+    this.assign();
   }
 
   /** In a new cluster the agent fences nothing until a coordinator tells it to. */

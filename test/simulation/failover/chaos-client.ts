@@ -8,6 +8,11 @@ import type { SimulatedRedis } from "./redis.js";
 const FAILED = new Error("The server replied with an error, or closed the connection");
 const LINKS = { connect: "down", handshake: "down", sync: "syncing", connected: "up" } as const;
 
+/** The list of writes. */
+export function writesOf({ entries }: SimulatedRedis): readonly number[] {
+  return entries.filter(({ isDeletion }) => !isDeletion).map(({ write }) => write);
+}
+
 export class SimulatedClient implements LabClient {
   readonly #redis: SimulatedRedis;
   readonly #hostAt: (addr: string | null) => Host | null;
@@ -20,10 +25,14 @@ export class SimulatedClient implements LabClient {
     this.#hostAt = hostAt;
   }
 
-  append(id: number): Promise<void> {
+  append(id: number | null): Promise<void> {
     return this.#request((reply, fail) =>
       this.#redis.write(id, (isAcknowledged) => (isAcknowledged ? reply() : fail())),
     );
+  }
+
+  touch(): Promise<void> {
+    return this.append(null);
   }
 
   confirm(wait: Wait, timeoutMs: number): Promise<boolean> {
@@ -37,9 +46,7 @@ export class SimulatedClient implements LabClient {
 
   list(from: number): Promise<readonly number[]> {
     const redis = this.#redis;
-    return this.#request((reply, fail) =>
-      redis.isLoading ? fail() : reply(redis.entries.slice(from).map(({ write }) => write)),
-    );
+    return this.#request((reply, fail) => (redis.isLoading ? fail() : reply(writesOf(redis).slice(from))));
   }
 
   #request<Reply>(handle: (reply: (value: Reply) => void, fail: () => void) => void): Promise<Reply> {

@@ -5,16 +5,25 @@ import { nodeProblems } from "../../../coordinator/api/status/problems/node-prob
 import { primaryRecord } from "../../../coordinator/state/failover/primary.js";
 import { redisProblemHooks } from "../../../modules/redis/api/role-problems.js";
 import { NO_PROBLEMS } from "../../chaos/history.js";
-import type { Lab, LabClient, Link, Run, StatusOutput } from "../../chaos/lab.js";
+import type { Lab, LabClient, LaunchOptions, Link, Operation, Run, StatusOutput } from "../../chaos/lab.js";
 import { play } from "../../chaos/play.js";
-import { LAYOUTS, SAVE_EVERY_MS, SETTINGS, programsOn, waitOf, zoneOf } from "../../chaos/schedule.js";
+import {
+  LAYOUTS,
+  MIN_REPLICAS_LAG_MS,
+  SAVE_EVERY_MS,
+  SETTINGS,
+  programsOn,
+  waitOf,
+  zoneOf,
+} from "../../chaos/schedule.js";
 import type { Host, Layout, Program, Schedule, Setup } from "../../chaos/schedule.js";
 import { runningModules } from "../../support/running-modules.js";
 import { seededRandom } from "../../support/seeded-random.js";
 import { VirtualClock } from "../../support/virtual-clock.js";
-import { SimulatedClient } from "./chaos-client.js";
+import { SimulatedClient, writesOf } from "./chaos-client.js";
+import { SimulatedOperator } from "./chaos-operator.js";
 import type { SimulatedCoordinator } from "./coordinator.js";
-import { CLUSTER, SimulatedInstallation } from "./installation.js";
+import { SimulatedInstallation } from "./installation.js";
 import { FailoverNetwork } from "./network.js";
 import type { SimulatedProcess } from "./process.js";
 import { WRITE_BYTES } from "./redis-replication.js";
@@ -53,6 +62,7 @@ class SimulatedLab implements Lab {
   readonly #layout: Layout;
   readonly #network: FailoverNetwork;
   readonly #installation: SimulatedInstallation;
+  readonly #operator: SimulatedOperator;
   readonly #backups: (readonly number[])[] = [];
   readonly #log: string[] = [];
   #cuts: readonly Link[] = [];
@@ -70,9 +80,7 @@ class SimulatedLab implements Lab {
       coordinatorHosts: coordinators.map(ipOf),
       events: {
         note: (who, what, detail) => {
-          this.#log.push(
-            `${(this.nowMs() / 1_000).toFixed(3)} ${who} ${what} ${JSON.stringify(detail ?? "")}`,
-          );
+          this.#note(who, what, detail);
           onEvent?.({ who, what }, this);
         },
         onChange: ignore,
@@ -93,6 +101,13 @@ class SimulatedLab implements Lab {
       ...(isDeclared && isAof ? { waitAof: isAof } : {}),
     };
     this.#installation.execute(this.#installation.configCommand(policy, "auto"));
+    this.#operator = new SimulatedOperator({
+      installation: this.#installation,
+      network: this.#network,
+      policy,
+      servers,
+      addrOf,
+    });
     // The member with the shortest timeout wins the first election.
     for (const { member } of this.#installation.coordinators)
       if (member.id !== ipOf(setup.leader)) member.electionTimeoutMs *= 3;
@@ -125,6 +140,9 @@ class SimulatedLab implements Lab {
     redis.disk.persistence = persistence;
     redis.disk.configuredPrimary = source;
     redis.replication.primary = source;
+    if (!this.setup.needsReplica) return;
+    redis.configure("min-replicas-to-write", "1");
+    redis.configure("min-replicas-max-lag", String(MIN_REPLICAS_LAG_MS / 1_000));
   }
 
   nowMs(): number {
@@ -158,7 +176,8 @@ class SimulatedLab implements Lab {
     const { process, state } = this.#coordinator(host).member;
     if (!this.#network.connects(APPLICATION, ipOf(host)) || process.activity !== null)
       return this.sleep(timeoutMs).then(() => null);
-    return process.isDead ? null : this.#hostAt(primaryRecord(state, CLUSTER)?.to);
+    const [{ cluster } = { cluster: "" }] = state.nodes.values();
+    return process.isDead ? null : this.#hostAt(primaryRecord(state, cluster)?.to);
   }
 
   async writeRemotely(host: Host, timeoutMs: number): Promise<boolean> {
@@ -195,7 +214,7 @@ class SimulatedLab implements Lab {
     else redis.crash();
   }
 
-  async launch(host: Host, program: Program, options: { readonly isWiped: boolean }): Promise<void> {
+  async launch(host: Host, program: Program, options: LaunchOptions): Promise<void> {
     this.signal(host, program, "SIGKILL");
     const redis = this.#redis(host);
     if (program === "redis") redis.start(options);
@@ -215,13 +234,17 @@ class SimulatedLab implements Lab {
   }
 
   async cut(links: readonly Link[]): Promise<void> {
-    for (const [from, to] of links) this.#network.cut(ipOf(from), ipOf(to));
-    for (const [from, to] of this.#cuts) this.#network.restore(ipOf(from), ipOf(to));
-    this.#cuts = links;
+    const network = this.#network;
+    const cuts = links.filter(([, , onlyPort]) => onlyPort === undefined);
+    for (const [from, to] of cuts) network.cut(ipOf(from), ipOf(to));
+    for (const [from, to] of this.#cuts) network.restore(ipOf(from), ipOf(to));
+    this.#cuts = cuts;
+    network.blockedRedis.clear();
+    for (const [, to, onlyPort] of links) if (onlyPort === "redis") network.blockedRedis.add(ipOf(to));
   }
 
   async switchOver(to: Host): Promise<void> {
-    const node = { cluster: CLUSTER, addr: addrOf(to) };
+    const node = { cluster: this.#operator.intent.name, addr: addrOf(to) };
     const promoted = this.#installation.leader?.failovers.promote(node, { by: "operator", requestId: "" });
     // A leader that dies never responds, and duckctl gives up.
     await Promise.race([promoted?.catch(() => undefined), this.sleep(10_000)]);
@@ -230,6 +253,17 @@ class SimulatedLab implements Lab {
   async forceFullSync(primary: Host): Promise<void> {
     const { process, replication } = this.#redis(primary);
     process.run(() => replication.overflow());
+  }
+
+  /** The keys expire on each server that accepts writes at that time. */
+  async deleteKeys(_primary: Host, ttlMs: number): Promise<void> {
+    this.clock.after(ttlMs, () => this.#installation.servers.forEach((redis) => redis.deleteKeys()));
+  }
+
+  async operate(operation: Operation): Promise<boolean> {
+    const isDone = await this.#operator.operate(operation);
+    this.#note("OPERATOR", isDone ? "succeeds" : "fails", operation);
+    return isDone;
   }
 
   /** The problems of nodes and failovers come from the real code. Those of coordinators and agents are derived here. */
@@ -279,13 +313,17 @@ class SimulatedLab implements Lab {
   async #backUp(redis: SimulatedRedis, client: SimulatedProcess): Promise<{ readonly bytes: number }> {
     const { process } = redis;
     const isReachable = (): boolean =>
-      process.isRunning && !redis.isLoading && this.#network.connects(client.host, redis.host);
-    const writes = isReachable() ? redis.entries.map(({ write }) => write) : null;
+      process.isRunning && !redis.isLoading && this.#network.reachesRedis(client.host, redis.host);
+    const writes = isReachable() ? writesOf(redis) : null;
     await client.sleep(BACKUP_MS);
     if (writes === null || !isReachable())
       throw new Error(`Cannot back up ${redis.addr}: the transfer failed`);
     this.#backups.push(writes);
     return { bytes: writes.length * WRITE_BYTES };
+  }
+
+  #note(who: string, what: string, detail: unknown): void {
+    this.#log.push(`${(this.nowMs() / 1_000).toFixed(3)} ${who} ${what} ${JSON.stringify(detail ?? "")}`);
   }
 
   #hostAt(addr: string | null | undefined): Host | null {

@@ -80,9 +80,9 @@ test("simulated clients write, confirm and fail over without a violation", async
 });
 
 longTest("random schedules violate no rule", async (t) => {
-  const output = await simulate(t, thisTree, "1-35");
+  const output = await simulate(t, thisTree, "1-35,1000001-1000010");
 
-  assert.match(output, /^Schedules +35$/m);
+  assert.match(output, /^Schedules +45$/m);
   assert.deepEqual(violationsIn(output), [], output);
 });
 

@@ -22,7 +22,7 @@ import { TierModel } from "./tier-model.js";
 export type FailoverMode = "auto" | "manual" | "observe" | "off";
 
 export const CLUSTER = "cache";
-const CHECKS: readonly CheckConfig[] = [aCheck({ id: "info", type: "info" })];
+export const CHECKS: readonly CheckConfig[] = [aCheck({ id: "info", type: "info" })];
 
 export type InstallationOptions = Pick<SimulatedCoordinatorOptions, "backUp"> & {
   readonly network: FailoverNetwork;
@@ -107,16 +107,20 @@ export class SimulatedInstallation {
     this.tier.append(encodeCommand({ atMs, by: "simulation", command }));
   }
 
-  configCommand(policy: Partial<FailoverPolicy>, failover: FailoverMode): Command {
+  configCommand(
+    policy: Partial<FailoverPolicy>,
+    failover: FailoverMode,
+    { name = CLUSTER, addrs = this.#options.addrs } = {},
+  ): Command {
     const cluster = aCluster({
-      name: CLUSTER,
+      name,
       type: "redis",
       ...(failover === "manual" ? {} : { failover }),
       failoverPolicy: { ...CONFIG_DEFAULTS.failover, ...policy },
       checks: CHECKS,
-      nodes: this.#options.addrs.map((addr) => nodeOf(addr)),
+      nodes: addrs.map((addr) => nodeOf(addr)),
     });
-    const config = { clusters: { [CLUSTER]: cluster }, balancers: {} };
+    const config = { clusters: { [name]: cluster }, balancers: {} };
     return { type: "applyConfig", config, yaml: "", source: "file", fileHash: "", ifRevision: null };
   }
 

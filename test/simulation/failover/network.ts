@@ -15,6 +15,8 @@ export class FailoverNetwork {
   /** By host: an additional one-way delay to all other hosts. */
   readonly distancesMs = new Map<string, number>();
   readonly firewalls = new Map<string, Firewall>();
+  /** The hosts that drop all packets from other hosts to their Redis port. */
+  readonly blockedRedis = new Set<string>();
   readonly #boots = new Map<string, number>();
   /** The number of faults that cut each directed link. */
   readonly #cuts = new Map<string, number>();
@@ -82,7 +84,15 @@ export class FailoverNetwork {
 
   /** Whether a new connection gets through to the Redis port. */
   reachesRedis(client: string, server: string): boolean {
-    return this.isOpen(client, server, "redisConnect") && this.isOpen(server, client, "other");
+    return (
+      !this.dropsRedis(client, server) &&
+      this.isOpen(client, server, "redisConnect") &&
+      this.isOpen(server, client, "other")
+    );
+  }
+
+  dropsRedis(client: string, server: string): boolean {
+    return client !== server && this.blockedRedis.has(server);
   }
 
   losesPacket(from: string, to: string): boolean {

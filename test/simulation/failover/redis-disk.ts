@@ -4,8 +4,8 @@ export type Persistence = "aof-always" | "aof-everysec" | "rdb" | "none";
 /** A place in a replication stream. The offset is in bytes. */
 export type StreamPosition = { readonly id: string; readonly offset: number };
 
-/** One acknowledged write. */
-export type RedisWrite = { readonly write: number };
+/** One acknowledged write. A deletion removes all keys but one. */
+export type RedisWrite = { readonly write: number; readonly isDeletion?: true };
 
 /** The contents of an RDB file. A server without a replication position stores none. */
 export type RdbSnapshot = {

@@ -43,6 +43,9 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   /** Values from CONFIG SET. */
   readonly config = new Map<string, string>();
 
+  /** The lines of the configuration file, which `config` returns to at each exit. */
+  readonly #fileConfig = new Map<string, string>();
+
   /** `redis_version` in INFO. */
   version = "7.0.15";
   /** `repl-diskless-sync-delay`. */
@@ -128,11 +131,32 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   }
 
   get takesWrites(): boolean {
-    return this.process.isRunning && this.primary === null && !this.isLoading && !this.isPaused;
+    return (
+      this.process.isRunning &&
+      this.primary === null &&
+      !this.isLoading &&
+      !this.isPaused &&
+      !this.#lacksReplicas
+    );
+  }
+
+  /** `min-replicas-to-write`. Source: `refreshGoodSlavesCount`. */
+  get #lacksReplicas(): boolean {
+    const needed = Number(this.config.get("min-replicas-to-write") ?? 0);
+    if (needed === 0) return false;
+    const oldestS = Math.floor(this.nowMs / 1_000) - Number(this.config.get("min-replicas-max-lag") ?? 10);
+    const good = this.replication.replicas.filter(
+      ({ state, ackMs }) => state === "online" && ackMs >= oldestS * 1_000,
+    );
+    return good.length < needed;
   }
 
   get keys(): number {
-    return this.addsKeys ? this.entries.length : Math.min(1, this.entries.length);
+    const deleted = Math.max(
+      0,
+      this.entries.findLastIndex(({ isDeletion }) => isDeletion),
+    );
+    return this.addsKeys ? this.entries.length - deleted : Math.min(1, this.entries.length);
   }
 
   get isPaused(): boolean {
@@ -144,18 +168,33 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
     return this.process.activity;
   }
 
+  /** Adds a line to the configuration file, and applies it. */
+  configure(name: string, value: string): void {
+    this.#fileConfig.set(name, value);
+    this.config.set(name, value);
+  }
+
+  /** Does nothing unless the server accepts writes. */
+  deleteKeys(): void {
+    if (!this.takesWrites) return;
+    const entry = { write: 0, isDeletion: true } as const;
+    this.entries.push(entry);
+    this.replication.propagate(entry);
+  }
+
   /** Starts a new process on the data of the disk. */
-  start({ isWiped = false, loadMs = this.network.random() ** 2 * 300 } = {}): void {
+  start({
+    isWiped = false,
+    isFenced = this.startsDetached,
+    loadMs = this.network.random() ** 2 * 300,
+  } = {}): void {
     if (isWiped) this.disk.wipe();
     const { entries, position } = this.disk.load();
     this.run++;
     this.stats = { commands: 0, protocolErrors: 0 };
     this.runId = this.newId();
     this.process = new SimulatedProcess(this.network.clock, this.host);
-    this.replication = new SimulatedReplication(
-      this,
-      this.startsDetached ? DETACHED : this.disk.configuredPrimary,
-    );
+    this.replication = new SimulatedReplication(this, isFenced ? DETACHED : this.disk.configuredPrimary);
     this.entries = [...entries];
     this.startedMs = this.nowMs;
     this.#savedMs = this.nowMs;
@@ -184,6 +223,7 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
     this.isShuttingDown = false;
     this.#pausedUntilMs = 0;
     this.config.clear();
+    for (const [name, value] of this.#fileConfig) this.config.set(name, value);
     this.disconnectClients(null);
     this.replication.exit();
     this.events.onChange();
@@ -208,14 +248,14 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
     });
   }
 
-  /** A local client writes. It gets no reply if its connection is closed first. */
-  write(write: number, onReply?: (isAcknowledged: boolean) => void): void {
+  /** A local client writes. It gets no reply if its connection is closed first. A null `write` changes no data. */
+  write(write: number | null, onReply?: (isAcknowledged: boolean) => void): void {
     const disconnections = this.#disconnections;
     this.process.run(() => {
       if (disconnections !== this.#disconnections) return;
-      if (this.primary !== null || this.isLoading) return onReply?.(false);
+      if (this.primary !== null || this.isLoading || this.#lacksReplicas) return onReply?.(false);
       if (this.isPaused) return void this.#pausedWrites.push(() => this.write(write, onReply));
-      this.#commit(write);
+      if (write !== null) this.#commit(write);
       onReply?.(true);
     });
   }

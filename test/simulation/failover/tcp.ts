@@ -41,13 +41,15 @@ export class Pipe {
   readonly #from: Socket;
   readonly #to: Socket;
   readonly #isToRedis: boolean;
+  readonly #isFromRedis: boolean;
   readonly #queue: (() => void)[] = [];
   #tries = 0;
   /** The next message is the SYN-ACK. If the client's firewall rejects it, the client sends its SYN again. */
   #isAccepting: boolean;
 
-  constructor(network: FailoverNetwork, from: Socket, to: Socket, isToRedis: boolean, isAccepting = false) {
-    this.#isAccepting = isAccepting;
+  constructor(network: FailoverNetwork, from: Socket, to: Socket, isToRedis: boolean, isFromRedis = false) {
+    this.#isAccepting = isFromRedis;
+    this.#isFromRedis = isFromRedis;
     this.#network = network;
     this.#from = from;
     this.#to = to;
@@ -73,7 +75,16 @@ export class Pipe {
     const isReset = this.#isGone(to) || network.rejects(from.host, to.host, packet);
     const isResetLost = isReset && !network.isOpen(to.host, from.host, "other");
     const isRetried = isResetLost || (isReset && this.#isAccepting && !this.#isGone(to));
-    if (!network.carries(from.host, to.host) || isRetried || network.losesPacket(from.host, to.host)) {
+    // Without the client's acknowledgements, Redis soon stops sending too.
+    const isBlocked = this.#isToRedis
+      ? network.dropsRedis(from.host, to.host)
+      : this.#isFromRedis && network.dropsRedis(to.host, from.host);
+    if (
+      !network.carries(from.host, to.host) ||
+      isBlocked ||
+      isRetried ||
+      network.losesPacket(from.host, to.host)
+    ) {
       network.clock.after(Math.min(RETRANSMIT_MAX_MS, RETRANSMIT_MS * 2 ** this.#tries++), this.#flush);
     } else if (isReset) {
       from.isClosed = true;
