@@ -3,6 +3,9 @@ import type { Disturbance } from "./history.js";
 import { countWrites, seconds } from "./judge/finding.js";
 import type { Finding } from "./judge/finding.js";
 import type { Harm } from "./judge/judge.js";
+import { LIMITS } from "./judge/limits.js";
+import { outagesOf } from "./judge/reigns.js";
+import { lengthOf } from "./judge/timeline.js";
 import type { Run } from "./lab.js";
 import { waitCommand } from "./schedule.js";
 import type { Fault, Schedule, Setup } from "./schedule.js";
@@ -38,13 +41,14 @@ function describeSetup(setup: Setup): string {
     setup.startsFenced ? "starts fenced" : "starts unfenced",
     setup.addsKeys ? "writes add keys" : "writes change one key",
     setup.primary === null ? "new cluster" : `primary on ${setup.primary}, leader on ${setup.leader}`,
+    ...(setup.needsReplica ? ["min-replicas-to-write 1"] : []),
     ...(setup.wait === undefined ? [] : [`clients confirm with ${waitCommand(setup)}`]),
   ].join(", ");
 }
 
 function describeFault(fault: Fault): string {
   const { kind, target, durationMs } = fault;
-  const lasts = durationMs === "lasting" ? "lasting" : `for ${seconds(durationMs)}`;
+  const lasts = typeof durationMs === "number" ? `for ${seconds(durationMs)}` : durationMs;
   const details = [
     ...(kind === "crash" && fault.isWiped && fault.programs.includes("redis") ? ["data files deleted"] : []),
     ...(kind === "starve" ? [`pauses of ${seconds(fault.pauseMs)}`] : []),
@@ -63,6 +67,21 @@ function describeFault(fault: Fault): string {
     case "powerLoss":
     case "freeze":
       return `${kind === "freeze" ? kind : "power loss"} of ${target}, ${details}`;
+    case "shutdown":
+    case "slowDeath":
+      return `${kind === "shutdown" ? kind : "slow death"} of ${target}, Redis ${seconds(fault.leadMs)} after the others, ${details}`;
+    case "block":
+      return `block the Redis port of ${target}, ${details}`;
+    case "deleteKeys":
+      return fault.ttlMs === 0 ? "delete keys" : `keys expire in ${seconds(fault.ttlMs)}`;
+    case "idle":
+      return `idle clients, ${details}`;
+    case "drain":
+    case "remove":
+      return `${kind} the node of ${target}, ${details}`;
+    case "rename":
+    case "reconfigure":
+      return `${kind} the cluster`;
     default:
       return `${kind} ${fault.programs.join(" and ")} on ${target}, ${details}`;
   }
@@ -89,6 +108,9 @@ export function describeRun({ history, log }: Run): readonly string[] {
     if (!accepting.delete(host)) accepting.add(host);
     return [line(endedMs, `CLIENT ${host} ${isAcknowledged ? "accepts" : "fails"} writes`)];
   });
+  const outages = outagesOf(history)
+    .filter((outage) => lengthOf(outage) > LIMITS.gapMs)
+    .map((outage) => line(outage.fromMs, `APPLICATION cannot write for ${seconds(lengthOf(outage))}`));
   const statuses = history.statuses.flatMap(({ endedMs, text, problems }, at) => {
     const isNew = (problem: string): boolean => history.statuses[at - 1]?.problems.includes(problem) !== true;
     const added = problems.filter(isNew).map((problem) => line(endedMs, `PROBLEM ${problem}`));
@@ -96,7 +118,7 @@ export function describeRun({ history, log }: Run): readonly string[] {
   });
   const backups = history.backups.map(({ length }) => countWrites(length));
   return [
-    ...[...faults, ...changes, ...statuses, ...log].sort(
+    ...[...faults, ...changes, ...outages, ...statuses, ...log].sort(
       (left, right) => Number.parseFloat(left) - Number.parseFloat(right),
     ),
     `Backups at the end: ${backups.join(", ") || "none"}`,

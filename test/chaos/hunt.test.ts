@@ -71,6 +71,8 @@ test("the report lists the schedules in which Sentinel did better, and only thos
   );
 
   assert.match(out, /^ {4}no-refusal +1 +1$/m);
+  assert.match(out, /^Ended waiting for an operator +0 +0$/m);
+  assert.match(out, /^Mean longest outage .* \(3 of 3 schedules\): clusterduck 1\.1 s, Sentinel 1\.1 s\.$/m);
   assert.match(
     out,
     /Sentinel did better in:\n {2}seed 2: longest outage\n.*outage 3\.1 s\n.*outage 0\.1 s\n$/,
@@ -86,6 +88,7 @@ test("--wait-replicas plays each schedule with the setting, without it and on Se
       .primary("h1", [10, 11], "h2");
     scene.crash("h1", "redis", [11, 60]).primary(wait?.isDeclared ? "h2" : "h3", [13, 60]);
     if (!wait?.isDeclared) scene.stall("h2", "redis", [11, 60]);
+    else scene.replica("h3", "h2", [13, 60]);
     return { history: scene.history(), log: [] };
   };
 
@@ -93,7 +96,7 @@ test("--wait-replicas plays each schedule with the setting, without it and on Se
   await run(t, "--wait-replicas 1 --seeds 1 --no-setting-off --no-sentinel", play);
 
   assert.equal(code, 0);
-  assert.deepEqual(played, ["clusterduck true", "sentinel false", "clusterduck false", "clusterduck true"]);
+  assert.deepEqual(played, ["sentinel false", "clusterduck true", "clusterduck false", "clusterduck true"]);
   assert.match(out, /^ +clusterduck +setting off +Sentinel$/m);
   assert.match(out, /^ {2}lost despite a survivor +0 +10 +10\n {4}in schedules +0 +1 +1$/m);
   assert.match(out, /^Time without a primary +2\.1 s +2\.1 s +2\.1 s$/m);
@@ -163,7 +166,7 @@ test("a wrong option is refused with its value and what would work", () => {
     ["--traffic --simulate", /--simulate is for Redis failover/],
     ["--traffic --wait-replicas 1", /--wait-replicas is for Redis failover/],
     ["--traffic --seeds 4 --faults 4", /--faults has "4": expected .* from 1 to 3/],
-    ["--checkout .", /--checkout needs --traffic/],
+    ["--checkout . --simulate", /use it without --simulate/],
     ["--traffic --checkout absent", /--checkout has "absent": expected a checkout/],
     ["--jobs 0", /--jobs has "0"/],
     ["--wait-replicas 3", /--wait-replicas has "3": expected a whole number from 1 to 2/],

@@ -6,12 +6,12 @@ import { setTimeout as delay } from "node:timers/promises";
 import { atEnd, withCleanup } from "../../support/at-end.js";
 import { DATA_PARENT } from "../../support/data-parent.js";
 import { needProgram } from "../../support/needs.js";
-import { NO_NETWORK_FAULTS, createNetwork } from "../../support/netns.js";
-import type { Network } from "../../support/netns.js";
-import { RedisHost } from "../../support/redis-hosts.js";
+import { NO_NETWORK_FAULTS, TEST_HOST, createNetwork } from "../../support/netns.js";
+import type { Network, NetworkFaults } from "../../support/netns.js";
+import { REDIS_PORT, RedisHost, SENTINEL_PORT } from "../../support/redis-hosts.js";
 import type { CleanupContext, Service } from "../../support/redis-hosts.js";
 import { until } from "../../support/until.js";
-import type { Lab, LabClient, Link, Run, StatusOutput } from "../lab.js";
+import type { Lab, LabClient, LaunchOptions, Link, Operation, Run, StatusOutput } from "../lab.js";
 import { play } from "../play.js";
 import { LAYOUTS, hostsOf } from "../schedule.js";
 import type { Host, Layout, Program, Schedule, Setup } from "../schedule.js";
@@ -19,6 +19,7 @@ import { readBackups } from "./backups.js";
 import { RealClient } from "./client.js";
 import { startClusterduck, startSentinel } from "./managers.js";
 import type { LogLine, Manager } from "./managers.js";
+import { RemoteClient } from "./remote-client.js";
 import { RealServer } from "./server.js";
 
 const FSYNC_EVERY_MS = 1_000;
@@ -35,15 +36,20 @@ type Parts = {
 };
 
 /** Plays a schedule on new hosts, and removes them afterwards. */
-export function playReal(schedule: Schedule, manager: Lab["manager"] = "clusterduck"): Promise<Run> {
+export function playReal(schedule: Schedule, manager: Lab["manager"], checkout: string | null): Promise<Run> {
   const { setup } = schedule;
   // Sentinel needs a primary to start from, and would never promote a server that starts fenced.
   const own =
     manager === "sentinel" ? { ...setup, startsFenced: false, primary: setup.primary ?? "h1" } : setup;
-  return withCleanup(async (context) => play(schedule, await startLab(context, own, manager)));
+  return withCleanup(async (context) => play(schedule, await startLab(context, own, manager, checkout)));
 }
 
-async function startLab(context: CleanupContext, setup: Setup, manager: Lab["manager"]): Promise<Lab> {
+async function startLab(
+  context: CleanupContext,
+  setup: Setup,
+  manager: Lab["manager"],
+  checkout: string | null,
+): Promise<Lab> {
   needProgram(`${setup.server}-server`);
   const folder = mkdtempSync(join(DATA_PARENT, "duck-chaos-"));
   atEnd(context, () => rmSync(folder, { recursive: true, force: true, maxRetries: 20 }));
@@ -62,7 +68,12 @@ async function startLab(context: CleanupContext, setup: Setup, manager: Lab["man
   for (const server of servers.values()) server.launch({ isFenced: setup.primary === null });
   const syncing = setInterval(() => servers.forEach((server) => server.sync()), FSYNC_EVERY_MS);
   atEnd(context, () => clearInterval(syncing));
-  const system = await (manager === "sentinel" ? startSentinel : startClusterduck)(context, setup, hostAt);
+  const system = await (manager === "sentinel" ? startSentinel : startClusterduck)(
+    context,
+    setup,
+    hostAt,
+    checkout,
+  );
   return new RealLab(setup, manager, { context, folder, network, hosts, servers, system });
 }
 
@@ -70,6 +81,7 @@ class RealLab implements Lab {
   readonly setup: Setup;
   readonly manager: Lab["manager"];
   readonly #parts: Parts;
+  readonly #remote = new RemoteClient();
   readonly #originMs = performance.now();
   /** The writes that `WAITAOF` was sent for. */
   readonly #awaited = new Set<number>();
@@ -78,6 +90,7 @@ class RealLab implements Lab {
     this.setup = setup;
     this.manager = manager;
     this.#parts = parts;
+    atEnd(parts.context, () => this.#remote.close());
   }
 
   nowMs(): number {
@@ -102,15 +115,28 @@ class RealLab implements Lab {
   }
 
   connect(host: Host): LabClient {
-    const { context, hosts } = this.#parts;
+    const { context } = this.#parts;
     const client = new RealClient({
       path: join(this.#host(host).folder, "redis.sock"),
       addsKeys: this.setup.addsKeys,
-      hostAt: (ip) => [...hosts].find(([, each]) => each.ip === ip)?.[0] ?? null,
+      hostAt: (ip) => this.#hostAt(ip),
       onWaitAof: (id) => this.#awaited.add(id),
     });
     atEnd(context, () => client.close());
     return client;
+  }
+
+  async findPrimary(host: Host, timeoutMs: number): Promise<Host | null> {
+    const addr = `${this.#host(host).ip}:${SENTINEL_PORT}`;
+    for (const name of this.#parts.system.names()) {
+      const reply = await this.#remote.call(addr, timeoutMs, "SENTINEL", "get-master-addr-by-name", name);
+      if (Array.isArray(reply)) return this.#hostAt(String(reply[0]));
+    }
+    return null;
+  }
+
+  async writeRemotely(host: Host, timeoutMs: number): Promise<boolean> {
+    return (await this.#remote.call(this.#host(host).addr, timeoutMs, "DEL", "absent")) !== null;
   }
 
   leader(): Host {
@@ -121,7 +147,7 @@ class RealLab implements Lab {
     this.#host(host).signal(signal, ...this.#services(program));
   }
 
-  async launch(host: Host, program: Program, options: { readonly isWiped: boolean }): Promise<void> {
+  async launch(host: Host, program: Program, options: LaunchOptions): Promise<void> {
     await this.#host(host).stop("SIGKILL", ...this.#services(program));
     if (program === "redis") this.#parts.servers.get(host)?.launch(options);
     else this.#host(host).start(...this.#services(program));
@@ -144,7 +170,13 @@ class RealLab implements Lab {
     return this.#host(host).powerOn();
   }
 
-  cut(cuts: readonly Link[]): Promise<void> {
+  cut(links: readonly Link[]): Promise<void> {
+    // The operator's commands come from the application's address, and must still arrive.
+    const cuts = links.map(([from, to, onlyPort]): NetworkFaults["cuts"][number] => {
+      const source = from === "application" ? TEST_HOST : from;
+      if (onlyPort === "redis") return [source, to, [REDIS_PORT]];
+      return from === "application" ? [source, to, [REDIS_PORT, SENTINEL_PORT]] : [source, to];
+    });
     return this.#parts.network.become({ ...NO_NETWORK_FAULTS, cuts });
   }
 
@@ -154,6 +186,14 @@ class RealLab implements Lab {
 
   async forceFullSync(primary: Host): Promise<void> {
     await Promise.race([this.#parts.servers.get(primary)?.overflowReplicas(), delay(COMMAND_TIMEOUT_MS)]);
+  }
+
+  async deleteKeys(primary: Host, ttlMs: number): Promise<void> {
+    await Promise.race([this.#parts.servers.get(primary)?.expireKeys(ttlMs), delay(COMMAND_TIMEOUT_MS)]);
+  }
+
+  operate(operation: Operation): Promise<boolean> {
+    return this.#parts.system.operate(operation);
   }
 
   async status(host: Host): Promise<StatusOutput> {
@@ -181,6 +221,10 @@ class RealLab implements Lab {
 
   #host(host: Host): RedisHost {
     return this.#parts.hosts.get(host) as RedisHost;
+  }
+
+  #hostAt(ip: string): Host | null {
+    return [...this.#parts.hosts].find(([, each]) => each.ip === ip)?.[0] ?? null;
   }
 
   #services(program: Program): readonly Service[] {
