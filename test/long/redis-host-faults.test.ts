@@ -171,14 +171,33 @@ describe("Redis on three hosts", { concurrency: 4, skip }, () => {
     await until(() => (next === second ? third : second).replicatesFrom(next), "the replica is attached");
   });
 
-  test("a primary that vanishes with its agent is replaced, but not before presume_dead_after", async (t) => {
-    const { primary, newPrimary } = await start(t, { policy: PRESUMING });
+  test("a primary that closes its connections and vanishes with its agent is replaced after down_after", async (t) => {
+    const { primary, newPrimary } = await start(t, { policy: { presume_dead_after: "10m" } });
     const vanishedMs = performance.now();
 
     await vanish(primary);
     await newPrimary();
 
     assert.ok(performance.now() - vanishedMs >= 4_000);
+  });
+
+  test("min-replicas-to-write lets a partitioned primary be replaced without any agent", async (t) => {
+    const { hosts, primary, second, third, partition, sees } = await start(t, {
+      policy: { down_after: "2s" },
+    });
+    await primary.call("CONFIG", "SET", "min-replicas-max-lag", "2");
+    await primary.call("CONFIG", "SET", "min-replicas-to-write", "1");
+    for (const host of [second, third, primary]) await host.stop("SIGKILL", "agent");
+    await sees(["failovers", "check", "cache"], /until min-replicas-to-write has stopped its writes/);
+
+    await partition(primary);
+
+    await until(
+      async () => (await second.isWritable()) || (await third.isWritable()),
+      "a replica is promoted",
+    );
+    assert.equal(await primary.isWritable(), false);
+    await untilAllHave(hosts, 100);
   });
 
   test("with presume_dead_after off, a primary that vanishes with its agent needs an operator", async (t) => {
@@ -193,7 +212,8 @@ describe("Redis on three hosts", { concurrency: 4, skip }, () => {
 
   test("a primary whose agent died before its connections were reset needs an operator", async (t) => {
     const lab = await start(t, { policy: PRESUMING });
-    await lab.primary.stop("SIGKILL", "agent");
+    // A replica with an agent would take over in time.
+    for (const host of [lab.second, lab.third, lab.primary]) await host.stop("SIGKILL", "agent");
     await delay(PAST_LEASE_MS);
 
     await lab.resetConnections(lab.primary);

@@ -44,7 +44,7 @@ export type DriverOptions = {
   readonly connect?: ConnectRedis | undefined;
 };
 
-export const ACL_HINT = `Grant these ACL rights to the user of the cluster's health checks (NAME is its username, or default): \`ACL SETUSER NAME +info +replicaof +client|pause +client|unpause +client|kill +client|list +client|setname +config|get +config|set +config|rewrite\`. ${SAVE_ACL}`;
+export const ACL_HINT = `Grant these ACL rights to the user of the cluster's health checks (NAME is its username, or default): \`ACL SETUSER NAME +info +replicaof +client|pause +client|unpause +client|kill +client|list +client|setname +config|get +config|set +config|rewrite +script|kill\`. ${SAVE_ACL}`;
 
 export const LOGIN_HINT =
   "Correct the username and password of the cluster's health check. If the servers have different passwords, list both as `password: [NEW, OLD]`: duckctl config edit";

@@ -109,6 +109,7 @@ export type ProbeFailure = {
 };
 
 export type AgentView = FencingReport & {
+  readonly agentId?: string;
   readonly zone: string;
   readonly reportedMs: number;
   /** When this coordinator started, if the agent has not reported since. */

@@ -109,8 +109,12 @@ function presumedDeadAtMs(view: ClusterView, server: ServerView): number {
   const { presumeDeadAfterMs = CONFIG_DEFAULTS.failover.presumeDeadAfterMs, downAfterMs } = view.policy;
   const { agent, respondedMs, probedMs } = server;
   if (presumeDeadAfterMs === "off") return Infinity;
+  const linksEndMs = lastLinkEndMs(view, server);
+  // Replicas forget the end of their links when they restart.
   const endedWithLinks = (atMs: number): boolean =>
-    Math.abs(lastLinkEndMs(view, server) - atMs) <= TIMING.absentMs;
+    linksEndMs === -Infinity
+      ? server.failure?.kind === "refused"
+      : Math.abs(linksEndMs - atMs) <= TIMING.absentMs;
   if (server.isClosedByServer === true && endedWithLinks(probedMs)) return respondedMs + downAfterMs;
   const endedMs = agent?.endedMs ?? null;
   if (endedMs === null || lastResponseMs(view, server) > endedMs + TIMING.absentMs / 2) return Infinity;

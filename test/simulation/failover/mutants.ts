@@ -33,8 +33,8 @@ export const MUTANTS: readonly Mutant[] = [
   [
     "the leader does not wait for a lease to expire",
     `${SAFETY}/gate.ts`,
-    "withheldSinceMs !== null && nowMs >= untilMs",
-    "true",
+    "withheldSinceMs !== null && nowMs >= untilMs) return isPresumed",
+    "true) return isPresumed",
   ],
   [
     "the leader does not wait for the failsafe to end",
@@ -100,8 +100,8 @@ export const MUTANTS: readonly Mutant[] = [
   [
     "a copy of a foreign server is eligible",
     `${FAILOVER}/plan/candidates.ts`,
-    "    if (position === null)\n      return status.role",
-    "    if (false)\n      return status.role",
+    "position === null && (isSameProcess || status.linkDownMs !== null)",
+    "false",
   ],
   [
     "a diverged dataset is overwritten",
@@ -115,12 +115,12 @@ export const MUTANTS: readonly Mutant[] = [
     " by ${evidence?.runId}/${evidence?.history[0]?.id}",
     "",
   ],
-  ["no replica is eligible", `${FAILOVER}/plan/candidates.ts`, "if (status.priority === 0)", "if (true)"],
+  ["no replica is eligible", `${FAILOVER}/plan/candidates.ts`, "if (priority === 0)", "if (true)"],
   [
     "every replica is eligible",
     `${FAILOVER}/plan/candidates.ts`,
-    "return isProvenByLink(view, addr, status) ?",
-    "return true ?",
+    "!isUnwatched && isProvenByLink(view, addr, status)",
+    "true",
   ],
   [
     "the replica with the least data is promoted",

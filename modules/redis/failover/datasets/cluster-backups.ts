@@ -128,7 +128,7 @@ export class ClusterBackups {
   #backOff(view: ClusterView, server: LiveServer, reason: string): void {
     const { observer, clock, logger } = this.#options;
     const { addr, attempts } = server;
-    const message = [backupLimitReason(view) ?? [], reason].flat().join("; ");
+    const message = [backupLimitReason(view, server) ?? [], reason].flat().join("; ");
     logger.error("failover.backup_failed", { cluster: view.name, addr, message });
     const failures = attempts.failures + 1;
     const waitMs = backoffMs(DATASET_BACKOFF, failures);

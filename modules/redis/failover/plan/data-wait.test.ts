@@ -23,7 +23,7 @@ const DOUBTFUL = [
   ["restarted just before the primary was lost", FROM_AOF, recorded({ behindSinceMs: 1 })],
   ["has just begun a full sync", FROM_AOF, recorded({ exclusion: "syncing" })],
   ["was not attached yet", { replicationId: "old" }, { evidence: someEvidence({ replicas: {} }) }],
-];
+] as const;
 
 for (const [what, status, changes] of DOUBTFUL)
   test(`a replica that ${what} is promoted after 30 s, or after wait_for_primary`, () => {

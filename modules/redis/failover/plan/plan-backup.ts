@@ -3,8 +3,9 @@ import type { DatasetComparison, DatasetOrder } from "../../../../common/model/r
 import { divergedBytes, hasEpoch } from "../../safety/history.js";
 import { datasetId } from "../../../../common/redis/status.js";
 import { ipRoutesOf } from "../../../../coordinator/state/failover/routes.js";
+import { hasFreshReport } from "./primary-health.js";
 import { isLive } from "../view.js";
-import type { ClusterView, LiveServer } from "../view.js";
+import type { ClusterView, LiveServer, ServerView } from "../view.js";
 
 export function planBackup(view: ClusterView, server: LiveServer): Omit<DatasetOrder, "id"> {
   const { name, record, evidence, policy } = view;
@@ -14,16 +15,28 @@ export function planBackup(view: ClusterView, server: LiveServer): Omit<DatasetO
     node: { cluster: name, addr },
     datasetId: datasetId(status),
     kind: isReplaced || divergedBytes(evidence, status) !== null ? "diverged" : "precaution",
-    filesMax: backupLimitReason(view) === null ? policy.backups : 0,
+    filesMax: backupLimitReason(view, server) === null ? policy.backups : 0,
     fileBytesMax: policy.maxBackupBytes,
     comparison: planComparison(view, server),
   };
 }
 
-/** Why no further file may be saved, or null. Pruning must not displace a file of the same failover. */
-export function backupLimitReason({ policy: { backups }, record, servers }: ClusterView): string | null {
-  const running = servers.filter(({ attempts }) => attempts.isBackingUp).length;
-  if ((record?.backups?.length ?? 0) + running < backups) return null;
+/** Why no further file may be saved, or null. Pruning on a host must not displace a file of the same failover. */
+export function backupLimitReason(view: ClusterView, server: ServerView): string | null {
+  const {
+    policy: { backups },
+    record,
+    servers,
+  } = view;
+  // Without a working agent, a backup may go to a coordinator or to any host.
+  const hostOf = (each: ServerView): string | undefined =>
+    hasFreshReport(view, each) ? each.agent?.agentId : undefined;
+  const own = hostOf(server);
+  const hosts = [
+    ...(record?.backups ?? []).map(({ agent }) => agent),
+    ...servers.filter(({ attempts }) => attempts.isBackingUp).map(hostOf),
+  ];
+  if (hosts.filter((host) => own === undefined || (host ?? own) === own).length < backups) return null;
   return `failover_policy.backups is ${backups}${backups === 0 ? "" : ", and this failover has reached that limit"}`;
 }
 

@@ -48,7 +48,7 @@ function planServer(view: ClusterView, server: LiveServer, primary: LiveServer):
   if (mayOverwrite(view, server) && awaitsComparisons(view, primary)) return wait("backingUp");
   if (!needsBackup(view, server)) return { kind: "attach", addrs: [addr], isConfirmed: false };
   if (status.role !== "fenced") return { kind: "detach", addr };
-  const limit = backupLimitReason(view);
+  const limit = backupLimitReason(view, server);
   if (limit === null || planComparison(view, server) !== null) return { kind: "backUp", addr };
   return wait("blocked", divergedDataset(view, server, limit));
 }

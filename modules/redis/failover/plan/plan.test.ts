@@ -899,3 +899,76 @@ test("the time for an agent to find a restarted coordinator does not begin again
   assert.equal(afterRunningFor(6_000), "wait");
   assert.match(afterRunningFor(12_000), /^expireLeases/);
 });
+
+test("each host may save as many backups of one failover as it keeps", () => {
+  const saved = (agent) => ["x", "y", "z"].map((addr) => ({ addr, agent: agent ?? addr }));
+  const diverged = { ...fenced("b:1", { offset: 1_100 }), agent: anAgent({ agentId: "b", state: "fenced" }) };
+  const evidence = someEvidence({
+    history: [
+      { id: "new", endOffset: null },
+      { id: "id", endOffset: 1_000 },
+    ],
+    replicas: {},
+  });
+  const after = (backups) =>
+    planned([healthy, diverged], { evidence, record: { ...aView([]).record, backups } });
+
+  assert.equal(after(saved()), "backUp b:1");
+  assert.match(after(saved("b")), /this failover has reached that limit/);
+});
+
+test("a vanished primary whose host refuses connections is presumed dead although its replicas have restarted", () => {
+  const endedMs = NOW_MS - 60_000;
+  const agent = anAgent({ runId: "run", state: "unable", reportedMs: endedMs, endedMs });
+  const replica = { ...fenced("b:1", fromRdb(1_000)), detachedSinceMs: 0 };
+  const when = (kind) =>
+    planned(
+      [aServer("a:1", null, { agent, respondedMs: endedMs, failure: { kind, message: "" } }), replica],
+      { withheldSinceMs: 0 },
+    );
+
+  assert.equal(when("refused"), "begin b:1");
+  assert.match(when("silent"), /may still accept writes/);
+});
+
+test("min-replicas-to-write stands in for an agent, once too few replicas can remain on the primary's side", () => {
+  const primary = aServer("a:1", null, { agent: anAgent({ state: "unable", reportedMs: 0 }) });
+  const detached = (addr, agoMs) => ({ ...fenced(addr, {}), detachedSinceMs: NOW_MS - agoMs });
+  const beside = (third, count = 1) =>
+    planned([primary, detached("b:1", 60_000), third], {
+      evidence: someEvidence({ minReplicas: { count, maxLagMs: 10_000 } }),
+      withheldSinceMs: 0,
+    });
+
+  assert.equal(beside(aServer("c:1", {})), "expireLeases detach=c:1 revoke=");
+  assert.equal(beside(detached("c:1", 11_999)), "expireLeases detach= revoke=");
+  assert.equal(beside(detached("c:1", 12_000)), "begin b:1");
+  assert.match(beside(aServer("c:1", null)), /may still accept writes/);
+  assert.equal(beside(aServer("c:1", null), 2), "begin b:1");
+});
+
+test("a primary that is drained is replaced when it exits", () => {
+  const overlay = { kind: "drain", reason: "", untilMs: null };
+
+  assert.equal(planned([exited(100, { overlay }), aServer("b:1", {})]), "begin b:1");
+});
+
+test("a fenced server with data is not the first primary while the view may be incomplete", () => {
+  const fresh = { primary: undefined, record: undefined, evidence: undefined };
+  const node = nodeRecord("cache", "b:1", { declaredBy: "agent" });
+  const declared = (agoMs) => ({ ...fenced("b:1", FROM_AOF), node, watchedMs: NOW_MS - agoMs });
+  const outsider = { addr: "a:1", cluster: "old" };
+
+  assert.match(planned([declared(29_000)], fresh), /only if no other node registers/);
+  assert.equal(planned([declared(30_000)], fresh), "begin b:1");
+  assert.match(planned([declared(60_000), aServer("a:1", null)], fresh), /data may be on a:1/);
+  assert.match(
+    planned([declared(60_000), aServer("c:1", { isLinkUp: true })], fresh),
+    /they replicate from a:1/,
+  );
+  for (const server of [declared(60_000), fenced("b:1", EMPTY)])
+    assert.match(
+      planned([server], { ...fresh, outsider }),
+      /a:1 was the primary of these servers in cluster old/,
+    );
+});

@@ -54,7 +54,7 @@ for (const gapMs of [0, 1_000, 2_500, 4_500, 8_000])
 for (const [what, lose] of [
   ["has exited", (world, redis) => world.agentOf(redis).kill()],
   ["hangs", stallAgent],
-])
+] as const)
   quickScenario(
     `a primary whose agent ${what} hands over, so that the loss of its host causes no outage`,
     async () => {
