@@ -144,6 +144,7 @@ const stateSchema = z.object({
             leaseMs: z.number(),
             watched: z.record(z.string(), z.string()),
             promotionId: z.string(),
+            resumableId: z.string().optional(),
           })
           .optional(),
         wasWritableReplica: z.boolean().optional(),

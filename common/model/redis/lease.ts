@@ -106,4 +106,8 @@ export type LeaseResponse = {
 };
 
 /** `promotionId` is the replication ID before the server's last promotion. It names the period as primary. */
-export type StoredTerms = LeaseTerms & { readonly promotionId: string };
+export type StoredTerms = LeaseTerms & {
+  readonly promotionId: string;
+  /** The server's replication ID while it has a fence that the failsafe may lift. */
+  readonly resumableId?: string | undefined;
+};

@@ -35,6 +35,7 @@ function start(
       read: () => memory,
       update: (change) => void (memory = { ...memory, ...change }),
       savedTermsId: () => memory.terms?.id ?? "",
+      mayHaveSavedFence: () => false,
     },
     upstream: {
       follow: () => undefined,
@@ -84,7 +85,7 @@ function start(
     await clock.advance(10);
     fencer.handle({ kind: "granted", askedMs: clock.monotonicMs() - agoMs, terms: { ...TERMS, ...changes } });
   };
-  return { clock, fencer, world, grant, state: () => fencer.report().state };
+  return { clock, fencer, world, grant, state: () => fencer.report().state, memory: () => memory };
 }
 
 test("a lease expires on time, also while the server does not respond", async () => {
@@ -402,6 +403,27 @@ test("a primary whose lease expired resumes when its replicas are back, unless i
     assert.equal(state(), meanwhile === "nothing" ? "leading" : "fenced", meanwhile);
   }
 });
+
+for (const [situation, change, isRefused, expected] of [
+  ["nothing has changed", {}, false, "primary"],
+  ["a leader has refused it", {}, true, "fenced"],
+  ["the server has restarted", { runId: "new" }, false, "fenced"],
+  ["the server has had another role", { replicationId: "new" }, false, "fenced"],
+] as const)
+  test(`after its agent's restart, a primary whose lease expired ends up ${expected} if ${situation}`, async () => {
+    const first = start();
+    await first.grant();
+    await first.clock.advance(TERMS.leaseMs + 1_000);
+    if (isRefused) first.fencer.handle({ kind: "refused", askedMs: null });
+
+    const { clock, world } = start({ ...first.world.status, ...change }, first.memory());
+    await clock.advance(10_000);
+    assert.equal(world.status.role, "fenced");
+    world.peer = () => ({ ...CONFIGURED, source: "a:1" });
+    await clock.advance(1_000);
+
+    assert.equal(world.status.role, expected);
+  });
 
 test("a status from before the agent lifted its fence does not make that fence final", () => {
   const phase = { kind: "resuming", isInFlight: false };

@@ -114,7 +114,7 @@ export class FencerRunner {
     const { redis, memory, upstream, isObserved } = this.#options;
     return {
       state: this.#reportedState(),
-      isResumable: mayResume(this.#state),
+      isResumable: mayResume(this.#state) || memory.mayHaveSavedFence(),
       liveness: redis.liveness(),
       runId: this.runId,
       termsId: memory.savedTermsId(),

@@ -72,6 +72,26 @@ test("a server that is assigned while the agent stops is disconnected too", asyn
   assert.deepEqual([...open], []);
 });
 
+test("a fence is not reported as final while the next agent could find it resumable on disk", async () => {
+  const node = { cluster: "cache", addr: "a:1" };
+  const terms = { id: "1", leaseMs: 5_000, watched: {}, promotionId: "", resumableId: "id" };
+  const { clock, host, fencers, assign, respond } = fencersOf(
+    new Map([[nodeKey(node), { runId: "run of a:1", terms }]]),
+  );
+  const reported = () => fencers.reports().map(({ state, isResumable }) => [state, isResumable]);
+  host.canSave = false;
+  assign("a:1");
+  void fencers.run(new AbortController().signal);
+
+  respond({ refused: [node] });
+  await clock.advance(1_000);
+  assert.deepEqual(reported(), [["fenced", true]]);
+
+  host.canSave = true;
+  await clock.advance(11_000);
+  assert.deepEqual(reported(), [["fenced", false]]);
+});
+
 test("the run IDs of unassigned servers are remembered, up to a limit", async () => {
   const gone = Array.from({ length: 300 }, (_, at) => [`cache\ngone-${at}:1`, { runId: "run" }] as const);
   const { clock, fencers, assign } = fencersOf(new Map(gone));

@@ -62,6 +62,8 @@ export class Fencers {
   readonly #timeOriginMs: number;
   /** The memories as they are on disk. */
   #saved: ReadonlyMap<NodeKey, FencingMemory>;
+  /** The servers whose memory on disk may have a resumable fence, also through a save that is still running. */
+  readonly #savedFences = new Set<NodeKey>();
   #saveRetryAtMs = Infinity;
   /** Resumes `#renew`, which sets no timer while there is no lease to renew and no save to retry. */
   readonly #work = new Wakeup();
@@ -78,6 +80,7 @@ export class Fencers {
     this.#pacer = new RequestPacer(options.clock, options.requestLeases);
     this.#memories = new Map(options.memories);
     this.#saved = new Map(options.memories);
+    for (const [key, memory] of this.#saved) if (hasResumableFence(memory)) this.#savedFences.add(key);
     this.#leaderRespondedMs = options.startedMs ?? options.clock.monotonicMs();
     this.#directResponseMs = this.#leaderRespondedMs;
     this.#timeOriginMs = 1 + Math.floor(options.random() * TIME_ORIGIN_MAX_MS);
@@ -313,8 +316,10 @@ export class Fencers {
       read,
       update: (change) => {
         this.#memories.set(key, { ...read(), ...change });
+        if (hasResumableFence(read())) this.#savedFences.add(key);
         void this.#save();
       },
+      mayHaveSavedFence: () => this.#savedFences.has(key),
       savedTermsId: () => {
         const id = read().terms?.id ?? "";
         return id === this.#saved.get(key)?.terms?.id ? id : "";
@@ -332,8 +337,16 @@ export class Fencers {
       return;
     }
     this.#saved = memories;
+    for (const key of this.#savedFences) {
+      const memory = memories.get(key);
+      if (memory === this.#memories.get(key) && !hasResumableFence(memory)) this.#savedFences.delete(key);
+    }
     this.#requestLeases();
   }
+}
+
+function hasResumableFence(memory: FencingMemory | undefined): boolean {
+  return memory?.terms?.resumableId !== undefined;
 }
 
 /** The fencer of a cluster's node, and those of its other nodes that are the same process under another address. */

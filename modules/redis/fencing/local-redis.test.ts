@@ -128,6 +128,7 @@ async function connected(
       read: () => memory,
       update: (change) => void (memory = { ...memory, ...change }),
       savedTermsId: () => "",
+      mayHaveSavedFence: () => false,
     },
     connect: () => socket,
   });

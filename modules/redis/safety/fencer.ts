@@ -9,7 +9,8 @@
  *    agent did not make ends it, and a lease that was requested earlier cannot renew it.
  * 3. A process that restarted as a primary is fenced, because it may hold less data than its replicas.
  * 4. The agent lifts only a fence for an expired permit, only while the failsafe holds, and never after a refusal.
- *    A report of a fence that is not resumable is therefore final.
+ *    A report of a fence that is not resumable is therefore final. The stored terms pass a resumable one on to the
+ *    agent's next process, so the runner reports a fence as final only once they are off the disk.
  * 5. A fence is reported as soon as it is sent, and is sent again until the server confirms it.
  * 6. A server that may have been promoted since its last reply is fenced like a primary.
  */
@@ -165,8 +166,9 @@ function excusedStall({ stall }: PrimaryPhase, lateMs: number, nowMs: number): P
   return isLong || (stall === null && lateMs >= TIMING.wakeMs) ? { endedMs: nowMs, isLong } : null;
 }
 
-function onStatus(before: FencerState, event: EventOf<"status">, nowMs: number): FencerStep {
+function onStatus(previous: FencerState, event: EventOf<"status">, nowMs: number): FencerStep {
   const { status } = event;
+  const before = withStoredFence(previous, status);
   const { phase, permit, decision } = before;
   const hasRestarted = before.knownRunId !== "" && status.runId !== before.knownRunId;
   const lastPromotionId = before.status === null ? permit.terms?.promotionId : promotionIdOf(before.status);
@@ -199,8 +201,20 @@ function onStatus(before: FencerState, event: EventOf<"status">, nowMs: number):
         phase.kind === "primary" && !hasPeriodEnded ? known : awaitRenewal(primary, nowMs, TIMING.freshMs),
     };
   if (phase.kind === "primary") return { state: known };
-  const terms = permit.terms && { ...permit.terms, promotionId: promotionIdOf(status) };
+  const terms = permit.terms && {
+    ...permit.terms,
+    promotionId: promotionIdOf(status),
+    resumableId: undefined,
+  };
   return { state: { ...primary, permit: { ...permit, terms } } };
+}
+
+/** Continues the fence of the agent's previous process. Any promotion or sync since would have changed the replication ID. */
+function withStoredFence(state: FencerState, { role, replicationId }: ServerStatus): FencerState {
+  const isStarting = state.status === null && state.phase.kind === "primary" && state.others.length > 0;
+  return isStarting && role === "fenced" && replicationId === state.permit.terms?.resumableId
+    ? { ...state, phase: { kind: "fenced", isResumable: true } }
+    : state;
 }
 
 /** Someone else has promoted the server. Writes stay open for one heartbeat, and are then held until a leader responds. */
@@ -218,7 +232,7 @@ function onNotPrimary(
   const known = { ...state, knownRunId: status.runId };
   if (status.role === "fenced")
     return !hasRestarted && isResumable(state)
-      ? { state: { ...known, phase: { kind: "fenced", isResumable: true } } }
+      ? { state: withResumableFence(known, status) }
       : { state: withoutTerms({ ...known, phase: { kind: "fenced", isResumable: false } }) };
   const isReplica = status.role === "replica";
   // The server's configuration file names an outdated primary, whose dataset may be older than its own.
@@ -330,6 +344,16 @@ function renewed(state: FencerState, permit: FencerState["permit"], sentMs: numb
 
 function allow(state: FencerState, allowance: "graceUntilMs" | "holdUntilMs", untilMs: number): FencerState {
   return { ...state, permit: { ...state.permit, [allowance]: Math.max(state.permit[allowance], untilMs) } };
+}
+
+function withResumableFence(state: FencerState, { replicationId: resumableId }: ServerStatus): FencerState {
+  const { permit } = state;
+  // The terms are saved whenever the object changes.
+  const terms =
+    permit.terms?.resumableId === resumableId
+      ? permit.terms
+      : permit.terms && { ...permit.terms, resumableId };
+  return { ...state, phase: { kind: "fenced", isResumable: true }, permit: { ...permit, terms } };
 }
 
 /** Keeps the lease, which the target of a promotion gets in advance. */
