@@ -25,24 +25,23 @@ export function expectedRunId(
   const reported = agentReportOf(evidence)?.history.process?.runId;
   if (reported !== undefined) return reported;
   if (record.runId === undefined || evidence.some(isAgentDeniedInfo)) return undefined;
-  return linkedReplicaOf(state, evidence, record)?.history.process?.runId ?? record.runId;
+  return provenProcessOf(state, evidence, record)?.history.process?.runId ?? record.runId;
 }
 
-/** A replica that restarted while its agent was stopped proves itself by replicating from the primary. */
-function linkedReplicaOf(
+/** A server that restarted while its agent was stopped proves itself by replicating from the primary, or by its promotion. */
+function provenProcessOf(
   state: State,
   evidence: readonly Evidence[],
   { cluster, addr }: NodeRecord,
 ): Evidence | undefined {
   const primary = primaryRecord(state, cluster);
   const replicationId = primary?.replication?.history[0]?.id;
-  if (replicationId === undefined || primary?.to === addr) return undefined;
-  return evidence
-    .filter(isResponding)
-    .find(
-      ({ role, history: { facts } }) =>
-        role === "own" && facts["master_link_status"] === "up" && facts["master_replid"] === replicationId,
-    );
+  if (replicationId === undefined) return undefined;
+  const isProven = ({ history: { facts, process } }: Evidence): boolean =>
+    primary?.to === addr
+      ? process?.runId === primary.replication?.runId
+      : facts["master_link_status"] === "up" && facts["master_replid"] === replicationId;
+  return evidence.filter(isResponding).find((each) => each.role === "own" && isProven(each));
 }
 
 /** An agent that runs but may not read INFO would never confirm a restart. */

@@ -144,6 +144,8 @@ export type ReplicationEvidence = {
     /** The smallest size of a durable AOF during the last `max_lag`. */
     readonly aofBytes?: number;
   };
+  /** The primary closed the leader's connection and its replication links together, and has not responded since. */
+  readonly isClosed?: true;
   /** When the leader found that the primary kept responding while its agent was silent. */
   readonly agentAbsentAtMs?: number;
 };

@@ -141,6 +141,12 @@ export class EvidenceTracker {
     this.#evidence = { ...this.#evidence, lastSeen };
   }
 
+  setClosed(isClosed: boolean): void {
+    if (this.#evidence === undefined || isClosed === (this.#evidence.isClosed === true)) return;
+    const { isClosed: _before, ...evidence } = this.#evidence;
+    this.#evidence = isClosed ? { ...evidence, isClosed } : evidence;
+  }
+
   /** Forgets that a replica was in sync once it has copied another dataset. After a restart, its AOF would not show that. */
   forgetOverwritten(servers: ReplicationObservation["replicas"]): void {
     const evidence = this.#evidence;

@@ -15,6 +15,14 @@ test("a server is trusted only if its agent reports it, or if it is known while 
     ["new after a coordinator restart", unheard, stranger, false],
     ["committed", unheard, {}, true],
     ["in sync while the agent is stopped", stopped, { runId: "new", isLinkUp: true }, true],
+    ["fenced for long while the agent is stopped", stopped, { runId: "new", role: "fenced" }, true],
+    ["fenced just now", stopped, { runId: "new", role: "fenced", uptimeMs: 2_000 }, false],
+    [
+      "fenced, and not the agent's server",
+      anAgent({ runId: "run" }),
+      { runId: "new", role: "fenced" },
+      false,
+    ],
     ["old agent", anAgent(), stranger, true],
     ["no agent", null, stranger, true],
   ]) {

@@ -17,7 +17,7 @@ export function isOldAgent(agent: AgentView | null): boolean {
 
 /** Why the process at a node's address must count as unreachable. Null if it is the node's server. */
 export function identityFailure(
-  { evidence, record, nowMs }: Pick<ClusterView, "evidence" | "record" | "nowMs">,
+  { evidence, record, policy, nowMs }: Pick<ClusterView, "evidence" | "record" | "policy" | "nowMs">,
   { addr, agent, lastRunId }: Pick<ServerView, "addr" | "agent" | "lastRunId">,
   status: ServerStatus,
 ): ProbeFailure | null {
@@ -30,8 +30,10 @@ export function identityFailure(
     [confirmedRunId, lastRunId].includes(status.runId) ||
     (status.isLinkUp && status.replicationId === evidence?.history[0]?.id);
   const hasOtherServer = isReporting && agent.state !== "unable" && agent.runId !== "";
-  if (isKnown && !hasOtherServer) return null;
-  return UNIDENTIFIED;
+  // Where addresses do not move between pods, a server that still waits for a role is not another application's.
+  const isUnclaimed =
+    status.role === "fenced" && status.uptimeMs >= TIMING.restartMs && policy.connectBy !== "ip";
+  return (isKnown || isUnclaimed) && !hasOtherServer ? null : UNIDENTIFIED;
 }
 
 /**

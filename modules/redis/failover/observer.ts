@@ -28,6 +28,7 @@ import { nextTerms } from "./leases/lease-terms.js";
 import type { Leases } from "./leases/leases.js";
 import { isServing } from "./plan/primary-health.js";
 import { OutsiderWatch } from "./watches/outsider.js";
+import { hasClosed } from "./plan/presumption.js";
 import { Probe } from "./probe.js";
 import { cooldownUntilMs, formerPrimary, mayPredateRestore, recordElsewhere, recordsOf } from "./records.js";
 import { RosterTracker } from "./leases/roster-tracker.js";
@@ -120,6 +121,7 @@ export class ClusterObserver {
     const servers = withoutDuplicates(probed, [record?.to, inProgress?.to]).map((server) =>
       server.addr === record?.to ? this.#primaryView(server, probed) : server,
     );
+    const elsewhere = recordElsewhere(state, cluster);
     const mode = clusterConfig(state, cluster)?.failover ?? "manual";
     const wallMs = clock.wallMs();
     const policy = failoverPolicyOf(state, cluster);
@@ -139,9 +141,8 @@ export class ClusterObserver {
       retired,
       record,
       expiredRunId:
-        record === undefined
-          ? (lastChange(state, cluster) ?? recordElsewhere(state, cluster))?.replication?.runId
-          : undefined,
+        record === undefined ? (lastChange(state, cluster) ?? elsewhere)?.replication?.runId : undefined,
+      inherited: elsewhere && clusterConfig(state, elsewhere.cluster) === undefined ? elsewhere : undefined,
       outsider: this.#outsider.workingAt(clock.monotonicMs()),
       mayBeRestored: record !== undefined && mayPredateRestore(state, record),
       formerPrimary: formerPrimary(records),
@@ -270,6 +271,7 @@ export class ClusterObserver {
       return { ...view, evidence: tracker.evidence, strangers };
     }
     tracker.recordPrimaryLoss(policy);
+    tracker.setClosed(hasClosed(view, primary));
     tracker.forgetOverwritten(servers);
     return { ...view, evidence: tracker.evidence };
   }
@@ -362,7 +364,11 @@ export class ClusterObserver {
     const node = { addr, agent: this.#agentOf(addr), lastRunId: this.#servers.get(addr)?.runId ?? "" };
     if (node.agent === null && known !== undefined)
       return unguardedIdentityFailure(clusterConfig(replica.state, cluster), known, status);
-    return identityFailure({ record, evidence, nowMs: clock.monotonicMs() }, node, status);
+    return identityFailure(
+      { record, evidence, policy: failoverPolicyOf(replica.state, cluster), nowMs: clock.monotonicMs() },
+      node,
+      status,
+    );
   }
 
   /** The primary comes first, because a replica of an address that two nodes have had replicates from that one. */

@@ -1,10 +1,10 @@
 /** Turns the view into the facts that the gate needs: which servers may accept writes, and what would stop them. Pure. */
-import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import type { Witness, Writer, WriterFacts } from "../safety/gate.js";
 import { holdsAllOf } from "../safety/history.js";
 import { confirmationFacts } from "./datasets/confirmed-writes.js";
 import { isPromotable } from "./leases/lease-terms.js";
+import { hasClosed, presumedDeadAtMs } from "./plan/presumption.js";
 import { hasFreshReport, hasProcessExited, hasRestarted } from "./plan/primary-health.js";
 import { isForeignPrimary, isLive, serverAt } from "./view.js";
 import type { ClusterView, LiveServer, ServerView } from "./view.js";
@@ -47,6 +47,7 @@ function writerOf(view: ClusterView, server: ServerView): Writer | null {
     ),
     leaseMs: view.record?.replication?.terms?.leaseMaxMs ?? null,
     marksQueries: agent?.runId !== undefined,
+    hasClosed: hasClosed(view, server),
     selfFenceMs: selfFenceMsOf(view, server),
     presumedDeadMs: presumedDeadAtMs(view, server),
   };
@@ -96,43 +97,4 @@ function witnessOf(server: LiveServer, target: ServerView | undefined): Witness 
     countsQueries: (status.failsafeQueries ?? status.errorReplies) !== null,
     canFollowTarget,
   };
-}
-
-/**
- * When a server that no agent can fence is presumed dead or fenced. Infinity unless its replication links ended at the
- * moment of one of two signs:
- * - It closed the leader's connection itself, as in an exit.
- * - Its agent's stream was closed or reset. A killed container and a firewall both do that, and behind a firewall the
- *   agent still fences. An agent that crashes at that very moment looks the same.
- */
-function presumedDeadAtMs(view: ClusterView, server: ServerView): number {
-  const { presumeDeadAfterMs = CONFIG_DEFAULTS.failover.presumeDeadAfterMs, downAfterMs } = view.policy;
-  const { agent, respondedMs, probedMs } = server;
-  if (presumeDeadAfterMs === "off") return Infinity;
-  const linksEndMs = lastLinkEndMs(view, server);
-  // Replicas forget the end of their links when they restart.
-  const endedWithLinks = (atMs: number): boolean =>
-    linksEndMs === -Infinity
-      ? server.failure?.kind === "refused"
-      : Math.abs(linksEndMs - atMs) <= TIMING.absentMs;
-  if (server.isClosedByServer === true && endedWithLinks(probedMs)) return respondedMs + downAfterMs;
-  const endedMs = agent?.endedMs ?? null;
-  if (endedMs === null || lastResponseMs(view, server) > endedMs + TIMING.absentMs / 2) return Infinity;
-  // A coordinator that was stalled notices the end of the stream late, so the agent's last report dates it too.
-  if (![endedMs, agent?.sentMs ?? endedMs].some(endedWithLinks)) return Infinity;
-  return Math.max(endedMs, respondedMs) + presumeDeadAfterMs;
-}
-
-/** A leader that started later has only the committed time. */
-function lastResponseMs({ evidence, nowMs, wallMs }: ClusterView, server: ServerView): number {
-  const isWitness = server.lastRunId !== "" || Number.isFinite(server.agent?.reportedMs);
-  return isWitness ? server.respondedMs : nowMs - wallMs + (evidence?.lastSeen?.atMs ?? Infinity);
-}
-
-function lastLinkEndMs({ servers, nowMs }: ClusterView, { addr }: ServerView): number {
-  const ends = servers
-    .filter(isLive)
-    .filter(({ status }) => !status.isLinkUp || status.source === addr)
-    .map(({ status, probedMs }) => (status.isLinkUp ? nowMs : probedMs - (status.linkDownMs ?? Infinity)));
-  return Math.max(...ends);
 }

@@ -41,6 +41,8 @@ export type Writer = {
   readonly leaseMs: number | null;
   /** Its agent marks its queries, so that replicas can count them. */
   readonly marksQueries: boolean;
+  /** It has closed its connections as in an exit, so the presumption does not depend on its agent. */
+  readonly hasClosed?: boolean;
   /** It rejects writes this long after `replicas` were detached, because too few other servers remain. */
   readonly selfFenceMs?: number | undefined;
   /** When it counts as dead although it is not guarded (`presume_dead_after`). */
@@ -146,6 +148,7 @@ function judgeWriter(facts: WriterFacts, writer: Writer, target: string): Stoppe
   const isPresumed = state === "silent" && !isGuarded;
   if (isPresumed && nowMs < presumedDeadMs) return { kind: "unguarded", addr, untilMs: presumedDeadMs };
   const witnesses = witnessesOf(facts, writer, target);
+  if (witnesses.length === 0 && isPresumed && writer.hasClosed === true) return "presumption";
   if (witnesses.length === 0 && !(isGuarded && writer.isReporting)) return { kind: "unwatched", addr };
   const failsafeMs = Math.min(...witnesses.map((witness) => confirmedUntilMs(writer, witness)));
   const untilMs = Math.max(writer.leaseUntilMs, failsafeMs) + TIMING.fencingMs;

@@ -102,7 +102,11 @@ export class SimulatedCoordinator {
           return { differingBytes: 0 };
         if (filesMax === 0) throw new Error("its dataset differs from that of the primary");
         const { bytes } = await this.#options.backUp(servers.get(node.addr) as SimulatedRedis, process);
-        return { coordinator: member.id, path: `${node.addr}.rdb`, bytes };
+        const agent = this.#options.agents.find(
+          ({ redis, process: own }) => redis.addr === node.addr && own.isRunning,
+        );
+        const host = agent === undefined ? { coordinator: member.id } : { coordinator: "", agent: agent.id };
+        return { ...host, path: `${node.addr}.rdb`, bytes };
       },
       connect: (addr) =>
         new SimulatedRedisConnection(network, process, () => servers.get(addr) as SimulatedRedis),

@@ -7,7 +7,7 @@ import type { ClusterView, LiveServer } from "../view.js";
 /** A backup is skipped only on proof that the primary has all that the server has, or all but `max_discard`. */
 export function needsBackup(view: ClusterView, server: LiveServer): boolean {
   const { evidence, policy, primary } = view;
-  const { addr, status, abortedId } = server;
+  const { addr, status, abortedId, agent } = server;
   const entry = evidence?.replicas[addr];
   if (status.keys === 0 || mayOverwrite(view, server) || entry?.releasedId === status.replicationId)
     return false;
@@ -15,8 +15,10 @@ export function needsBackup(view: ClusterView, server: LiveServer): boolean {
   // Offsets alone never justify replacing data by nothing, or by a dataset on which replicated writes have failed.
   const isPrimarySound = primary?.status?.keys !== 0 && primary?.status?.hasFailedWrites !== true;
   if (bytes !== null && isPrimarySound) return bytes > policy.maxDiscardBytes;
-  // A replica of this primary process holds nothing else, even if a restart has erased its offset.
-  return entry === undefined || abortedId !== undefined;
+  // A replica of this primary process holds nothing else, even if a restart has erased its offset. Only its
+  // agent can confirm that the restarted process is that replica.
+  const isUnreported = (agent?.runId ?? status.runId) !== status.runId && entry?.runId !== status.runId;
+  return entry === undefined || abortedId !== undefined || isUnreported;
 }
 
 /** Whether the server's present dataset has a backup, or this leader has allowed the current primary to overwrite it. */

@@ -972,3 +972,25 @@ test("a fenced server with data is not the first primary while the view may be i
       /a:1 was the primary of these servers in cluster old/,
     );
 });
+
+test("a cluster that is renamed while all its servers are fenced keeps the newest data", () => {
+  const inherited = { ...aView([]).record, cluster: "old", replication: someEvidence() };
+  const renamed = { primary: undefined, record: undefined, evidence: undefined, inherited };
+  const replicas = [fenced("b:1", { offset: 1_001 }), fenced("c:1", {})];
+
+  assert.equal(planned([fenced("a:1", { offset: 1_100 }), ...replicas], renamed), "begin a:1");
+  assert.equal(planned([fenced("a:1", FROM_AOF), ...replicas], renamed), "begin b:1");
+  assert.match(planned([fenced("a:1", FROM_AOF), replicas[1]], renamed), /^wait: Cannot choose/);
+});
+
+test("a later leader replaces a primary that an earlier one saw close its connections, even by an unwatched replica", () => {
+  const primary = aServer("a:1", null, { agent: anAgent({ runId: "run", state: "unable", reportedMs: 0 }) });
+  const after = (isClosed) =>
+    planned([primary, fenced("b:1", {})], {
+      ...withTerms({ promotable: [] }),
+      evidence: someEvidence({ isClosed }),
+    });
+
+  assert.equal(after(true), "begin b:1");
+  assert.match(after(undefined), /may still accept writes/);
+});

@@ -40,7 +40,8 @@ function desiredAction(view: ClusterView): FailoverAction {
   const external = planExternal(view);
   if (external !== null) return external;
   // 5. Choose the first primary.
-  if (primary === undefined) return mode === "auto" ? planBootstrap(view) : wait("notManaged");
+  if (primary === undefined)
+    return mode === "auto" ? (planInherited(view) ?? planBootstrap(view)) : wait("notManaged");
   // 6. If roles were changed without the coordinators, record the live topology.
   const adoption = planAdoption(view, primary);
   if (adoption !== null) return adoption;
@@ -52,6 +53,16 @@ function desiredAction(view: ClusterView): FailoverAction {
   return primary.status?.role === "fenced" && hasNoWriter
     ? wait("blocked", fencedWhilePaused(view, primary))
     : wait("notManaged");
+}
+
+/** A cluster that was renamed during an outage recovers by the record of its former name, once all its servers are nodes. */
+function planInherited(view: ClusterView): FailoverAction | null {
+  const { inherited: record, servers, inProgress } = view;
+  const [primary, evidence] = [serverAt(view, record?.to ?? ""), record?.replication];
+  if (primary === undefined || evidence === undefined) return null;
+  const isComplete = Object.keys(evidence.replicas).every((addr) => serverAt(view, addr) !== undefined);
+  const hasWriter = servers.some(({ addr, status }) => status?.role === "primary" && addr !== inProgress?.to);
+  return isComplete && !hasWriter ? planRecovery({ ...view, record, evidence, primary }, primary) : null;
 }
 
 /** A switchover demotes the old primary before it promotes the new one, so the roles show how far it got. */
