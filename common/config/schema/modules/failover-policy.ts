@@ -49,7 +49,9 @@ export const failoverPolicy = section({
   )
     .absentIf(DEFAULTS.presumeDeadAfterMs)
     .printedIfAbsent(DEFAULTS.presumeDeadAfterMs)
-    .describe("Replace a primary that vanished together with its agent after this long, or never (off)"),
+    .describe(
+      "Replace a primary this long after its connections and its agent's were reset together, or never (off)",
+    ),
   maxLagMs: key("max_lag", durationOr(DEFAULTS.maxLagMs, replicationBound)).describe(
     "A replica that lags by more than this is not promoted automatically",
   ),
