@@ -12,6 +12,7 @@ export interface InfoSource extends ReplicationHost {
   readonly stats: { commands: number; protocolErrors: number };
   readonly hasErrorStats: boolean;
   readonly isShuttingDown: boolean;
+  readonly config: ReadonlyMap<string, string>;
 }
 
 const EMPTY_SERVER_BYTES = 900_000;
@@ -71,6 +72,9 @@ function replicationFields(redis: InfoSource): readonly string[] {
   return [
     ...(primary === null ? ["role:master"] : replicaFields(redis, primary)),
     `connected_slaves:${replicas.length}`,
+    ...(Number(redis.config.get("min-replicas-to-write")) > 0
+      ? [`min_slaves_good_slaves:${replicas.length}`]
+      : []),
     ...replicas.map(({ replica, state, ackOffset, ackMs }, index) => {
       const [ip, port] = replica.server.addr.split(":");
       const lag = state === "online" ? secondsSince(redis, ackMs) : 0;

@@ -43,7 +43,10 @@ test("a running backup counts towards the limit, beyond which a dataset is only 
 test("the first replica waits for the comparison of another one, but not for its backup", () => {
   const equal = having("x:1", { allowedOverwrite: overwriteId(aView([primary]), restarted.status) });
   const planWith = (isComparing: boolean): string =>
-    planRepairs(aView([primary, equal, having("y:1", { isBackingUp: true, isComparing })]), primary).kind;
+    planRepairs(
+      aView([primary, equal, having("y:1", { isBackingUp: true, isComparing })], { wallMs: 1_000 }),
+      primary,
+    ).kind;
 
   assert.deepEqual([planWith(true), planWith(false)], ["wait", "attach"]);
 });

@@ -53,10 +53,11 @@ function planServer(view: ClusterView, server: LiveServer, primary: LiveServer):
   return wait("blocked", divergedDataset(view, server, limit));
 }
 
-/** With min-replicas-to-write, the first replica lets writes in, and the other datasets would then differ. */
-function awaitsComparisons({ servers }: ClusterView, primary: LiveServer): boolean {
+/** With min-replicas-to-write, the first replica lets writes in, and the other datasets would then need backups. */
+function awaitsComparisons({ servers, record, wallMs }: ClusterView, primary: LiveServer): boolean {
   return (
     primary.status.connectedReplicas === 0 &&
+    wallMs - (record?.end.atMs ?? 0) < TIMING.restartMs &&
     servers.filter(isLive).some(({ status, attempts }) => status.isLoading || attempts.isComparing === true)
   );
 }

@@ -21,6 +21,7 @@ import {
   someEvidence,
   withTerms,
 } from "../../../../test/support/failover-views.js";
+import { BY_INITIAL_PRIMARY } from "../../../../common/model/redis/failover.js";
 import { nodeRecord } from "../../../../test/support/fake-replica.js";
 import type { Activity } from "../../../../common/model/redis/lease.js";
 import type { ServerStatus } from "../../../../common/redis/status.js";
@@ -981,6 +982,12 @@ test("a cluster that is renamed while all its servers are fenced keeps the newes
   assert.equal(planned([fenced("a:1", { offset: 1_100 }), ...replicas], renamed), "begin a:1");
   assert.equal(planned([fenced("a:1", FROM_AOF), ...replicas], renamed), "begin b:1");
   assert.match(planned([fenced("a:1", FROM_AOF), replicas[1]], renamed), /^wait: Cannot choose/);
+  const inProgress = { ...failoverTo("a:1"), by: BY_INITIAL_PRIMARY };
+  assert.equal(
+    planned([healthy, fenced("b:1", {}), replicas[1]], { ...renamed, inProgress, expiredRunId: "run" }),
+    "promote a:1",
+    "a working primary is not fenced",
+  );
 });
 
 test("a later leader replaces a primary that an earlier one saw close its connections, even by an unwatched replica", () => {
@@ -993,4 +1000,15 @@ test("a later leader replaces a primary that an earlier one saw close its connec
 
   assert.equal(after(true), "begin b:1");
   assert.match(after(undefined), /may still accept writes/);
+});
+
+test("a server that keeps loading delays the first replica of a new primary only briefly", () => {
+  const { record } = aView([]);
+  const saved = { ...fenced("b:1", {}), attempts: { ...healthy.attempts, savedDataset: "run/id/1000" } };
+  const after = (reignMs) =>
+    planned([healthy, saved, aServer("c:1", { isLoading: true })], {
+      record: { ...record, end: { ...record.end, atMs: NOW_MS - reignMs } },
+    });
+
+  assert.deepEqual([after(1_000), after(10_000)], ["wait", "attach b:1"]);
 });

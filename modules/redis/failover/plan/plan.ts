@@ -1,6 +1,6 @@
 /** Decides the next step for one Redis cluster. Pure. Start here: the rules are in order of priority. */
 import { leavesRolesAlone } from "../../../../common/config/cluster-types.js";
-import { isAutomatic } from "../../../../common/model/redis/failover.js";
+import { BY_AUTO_FAILOVER, isAutomatic } from "../../../../common/model/redis/failover.js";
 import { defersToPrimary } from "./candidates.js";
 import { planExternal } from "./external-primary.js";
 import { planAdoption, planBootstrap } from "./plan-adoption.js";
@@ -61,7 +61,8 @@ function planInherited(view: ClusterView): FailoverAction | null {
   const [primary, evidence] = [serverAt(view, record?.to ?? ""), record?.replication];
   if (primary === undefined || evidence === undefined) return null;
   const isComplete = Object.keys(evidence.replicas).every((addr) => serverAt(view, addr) !== undefined);
-  const hasWriter = servers.some(({ addr, status }) => status?.role === "primary" && addr !== inProgress?.to);
+  const promoted = inProgress?.by === BY_AUTO_FAILOVER ? inProgress.to : undefined;
+  const hasWriter = servers.some(({ addr, status }) => status?.role === "primary" && addr !== promoted);
   return isComplete && !hasWriter ? planRecovery({ ...view, record, evidence, primary }, primary) : null;
 }
 
