@@ -34,7 +34,7 @@ clusters:
     failover: auto
     failover_policy:
       {down_after: 2s, busy_timeout: 3s, max_lag: 4s, max_disconnect: 6s, max_discard: 64KiB, backups: 1, max_backup_size: 2GB,
-       connect_by: ip, bootstrap_expect: 3, wait_for_primary: 5m, wait_replicas: 1, wait_aof: true, external_primary: "old:6379"}
+       connect_by: ip, bootstrap_expect: 3, wait_for_primary: 5m, wait_replicas: 1, wait_aof: true, accept_data_loss: true, external_primary: "old:6379"}
     failsafe: false
     pass_without_checks: true
     policy: {quorum: any, damping: false, removal_budget: 10%, panic_threshold: 0.9, eject_outliers: true}
