@@ -1,6 +1,7 @@
 /** Which server held which write, and when. Derived from the readers' and the writers' responses. */
 import type { History, Read } from "../history.js";
 import type { Host } from "../schedule.js";
+import type { Period } from "./timeline.js";
 
 /** One server's copy of one write. */
 export type Copy = {
@@ -31,16 +32,23 @@ export class Datasets {
     return this.#reads.get(host) ?? [];
   }
 
-  /** The last of those reads that had ended by `atMs`. The rules ask for it at every tick, so it is a binary search. */
+  /** The last of those reads that had ended by `atMs`. */
   lastRead(host: Host, atMs: number): Read | undefined {
-    const reads = this.readsOf(host);
-    let [low, high] = [0, reads.length];
-    while (low < high) {
-      const middle = Math.floor((low + high) / 2);
-      if ((reads[middle] as Read).endedMs <= atMs) low = middle + 1;
-      else high = middle;
-    }
-    return reads[low - 1];
+    return this.readsOf(host)[this.#countUntil(host, ({ endedMs }) => endedMs > atMs) - 1];
+  }
+
+  /** Those reads that were sent after the period began, and had ended when it ended. */
+  readsIn(host: Host, { fromMs, untilMs }: Period): readonly Read[] {
+    const from = this.#countUntil(host, ({ sentMs }) => sentMs > fromMs);
+    return this.readsOf(host).slice(
+      from,
+      this.#countUntil(host, ({ endedMs }) => endedMs > untilMs),
+    );
+  }
+
+  /** The first of those reads that was sent at `atMs` or later. */
+  nextRead(host: Host, atMs: number): Read | undefined {
+    return this.readsOf(host)[this.#countUntil(host, ({ sentMs }) => sentMs >= atMs)];
   }
 
   copiesOf(id: number): readonly Copy[] {
@@ -70,6 +78,18 @@ export class Datasets {
   /** Whether a server or a backup has the write at the end. */
   isKept(id: number): boolean {
     return this.#backedUp.has(id) || this.copiesOf(id).some(({ lastSeenMs }) => lastSeenMs === Infinity);
+  }
+
+  /** The rules ask at every tick or for every write, so this is a binary search. */
+  #countUntil(host: Host, isPast: (read: Read) => boolean): number {
+    const reads = this.readsOf(host);
+    let [low, high] = [0, reads.length];
+    while (low < high) {
+      const middle = Math.floor((low + high) / 2);
+      if (isPast(reads[middle] as Read)) high = middle;
+      else low = middle + 1;
+    }
+    return low;
   }
 
   #index(host: Host, history: History): void {

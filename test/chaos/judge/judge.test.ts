@@ -282,6 +282,14 @@ describe("no refusal", () => {
     assert.deepEqual(findingsOf(scene), ["no-refusal", "one-writer (starts-fenced)"]);
   });
 
+  test("a switchover may replace a primary that has lost its agent, but not during the agent's restart", () => {
+    const replaced = (): Scene =>
+      new Scene().primary("h1", [0, 15], "h2", "h3").primary("h2", [15, 60], "h1", "h3");
+
+    assert.deepEqual(findingsOf(replaced().stop("h1", "agent", [10, 60])), []);
+    assert.deepEqual(findingsOf(replaced().stop("h1", "agent", [13, 16])), ["no-refusal"]);
+  });
+
   test("overload is no cause", () => {
     const scene = fenced().crash("h2", "redis", [5, 60]).starve("h1", "agent", [10, 60]);
 

@@ -6,7 +6,7 @@ import type { Breach, Evidence } from "./finding.js";
 import { LIMITS } from "./limits.js";
 import { overlapsOf } from "./reigns.js";
 import type { Reign } from "./reigns.js";
-import { lengthOf, periodsOf, ticks } from "./timeline.js";
+import { TICK_MS, lengthOf, periodsOf, ticks } from "./timeline.js";
 
 /** Judges the first refusal of each primary. Rule 5 limits how long the refusals last. */
 export function judgeNoRefusal(evidence: Evidence): readonly Breach[] {
@@ -46,8 +46,14 @@ function hasCause(evidence: Evidence, { host, first }: Reign, refusedMs: number)
   if (timeline.during(recently).some(({ state }) => state === "switchover")) return true;
   if (timeline.during(recently).some((each) => each.state === "drain" && each.host === host)) return true;
   const isAlone = (atMs: number): boolean =>
+    timeline.during({ fromMs: atMs - TICK_MS, untilMs: atMs }).some(({ state }) => state === "fullSync") ||
     !timeline.servers.some((each) => each !== host && follows(evidence, each, host, atMs));
   if (evidence.history.setup.needsReplica && ticks(recently).some(isAlone)) return true;
+  const isSucceeded = evidence.reigns.some(
+    (next) => next.host !== host && Math.abs(next.first.endedMs - refusedMs) <= LIMITS.reactionMs,
+  );
+  // A primary whose agent stays away for longer than a restart takes may be switched over while that is still safe.
+  if (isSucceeded && ticks(recently).every((atMs) => !timeline.runs(host, "agent", atMs))) return true;
   const around = {
     fromMs: recently.fromMs - SETTINGS.downAfterMs,
     untilMs: refusedMs + SETTINGS.downAfterMs,
@@ -86,9 +92,6 @@ function follows({ timeline, datasets }: Evidence, replica: Host, primary: Host,
   });
   const sinceMs = Math.max(...interruptions.map(({ untilMs }) => untilMs));
   return datasets
-    .readsOf(replica)
-    .some(
-      ({ sentMs, endedMs, source, link }) =>
-        sentMs > sinceMs && endedMs <= atMs && source === primary && link === "up",
-    );
+    .readsIn(replica, { fromMs: sinceMs, untilMs: atMs })
+    .some(({ source, link }) => source === primary && link === "up");
 }

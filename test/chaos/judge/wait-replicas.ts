@@ -109,7 +109,7 @@ function lossOf(evidence: Evidence, write: Write, heir: Heir): readonly Loss[] {
     .copiesOf(write.id)
     .filter((copy) => {
       // A server that is down shows what it has kept in its first read after the restart.
-      const next = datasets.readsOf(copy.host).find(({ sentMs }) => sentMs >= heir.atMs);
+      const next = datasets.nextRead(copy.host, heir.atMs);
       return copy.fromMs <= (next?.endedMs ?? Infinity) && ownLossMs(evidence, copy, write) > heir.atMs;
     })
     .map((copy): Loss => {

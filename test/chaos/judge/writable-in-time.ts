@@ -61,5 +61,8 @@ function couldServe({ timeline, history }: Evidence, atMs: number): boolean {
   const running = timeline.servers.filter((host) => timeline.serves(host, atMs));
   const hasReplica = (host: Host): boolean =>
     running.some((other) => other !== host && timeline.connects(host, other, atMs));
-  return running.some((host) => !history.setup.needsReplica || hasReplica(host));
+  if (!history.setup.needsReplica) return running.length > 0;
+  // With `min-replicas-to-write`, a forced full sync stops Sentinel's primary too.
+  const recent = timeline.during({ fromMs: atMs - reactionMs, untilMs: atMs });
+  return running.some(hasReplica) && recent.every(({ state }) => state !== "fullSync");
 }

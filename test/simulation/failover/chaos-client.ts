@@ -8,9 +8,10 @@ import type { SimulatedRedis } from "./redis.js";
 const FAILED = new Error("The server replied with an error, or closed the connection");
 const LINKS = { connect: "down", handshake: "down", sync: "syncing", connected: "up" } as const;
 
-/** The list of writes. */
-export function writesOf({ entries }: SimulatedRedis): readonly number[] {
-  return entries.filter(({ isDeletion }) => !isDeletion).map(({ write }) => write);
+/** The list of writes from this index on. */
+export function writesOf({ entries, hasDeletions }: SimulatedRedis, from = 0): readonly number[] {
+  const writes = hasDeletions ? entries.filter(({ isDeletion }) => !isDeletion) : entries;
+  return writes.slice(from).map(({ write }) => write);
 }
 
 export class SimulatedClient implements LabClient {
@@ -46,7 +47,7 @@ export class SimulatedClient implements LabClient {
 
   list(from: number): Promise<readonly number[]> {
     const redis = this.#redis;
-    return this.#request((reply, fail) => (redis.isLoading ? fail() : reply(writesOf(redis).slice(from))));
+    return this.#request((reply, fail) => (redis.isLoading ? fail() : reply(writesOf(redis, from))));
   }
 
   #request<Reply>(handle: (reply: (value: Reply) => void, fail: () => void) => void): Promise<Reply> {

@@ -73,6 +73,8 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   runId: string;
   /** The dataset in memory, or on disk while the server is dead. Replaced or appended to, never edited. */
   entries: RedisWrite[] = [];
+  /** Whether `entries` may contain a deletion. Searching for one at every read is slow. */
+  hasDeletions = false;
   isLoading = false;
   startedMs = 0;
   /** When the previous process at this address exited. */
@@ -152,11 +154,8 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   }
 
   get keys(): number {
-    const deleted = Math.max(
-      0,
-      this.entries.findLastIndex(({ isDeletion }) => isDeletion),
-    );
-    return this.addsKeys ? this.entries.length - deleted : Math.min(1, this.entries.length);
+    const deletedAt = this.hasDeletions ? this.entries.findLastIndex(({ isDeletion }) => isDeletion) : 0;
+    return this.addsKeys ? this.entries.length - Math.max(0, deletedAt) : Math.min(1, this.entries.length);
   }
 
   get isPaused(): boolean {
@@ -174,8 +173,9 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
     this.config.set(name, value);
   }
 
-  /** Does nothing unless the server accepts writes. */
+  /** Call it on every server. Only one that accepts writes deletes its keys. */
   deleteKeys(): void {
+    this.hasDeletions = true;
     if (!this.takesWrites) return;
     const entry = { write: 0, isDeletion: true } as const;
     this.entries.push(entry);
