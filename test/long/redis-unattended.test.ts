@@ -76,13 +76,16 @@ void describe("Redis without an operator", { concurrency: 3 }, () => {
   });
 
   void test("a drained replica that replaces the primary gets the writes", async (t) => {
-    const { primary, replica, succeed: run, sees } = await startManagedRedis(t);
+    const { primary, replica, succeed: run, sees, duckctl } = await startManagedRedis(t);
     await run("nodes", "drain", "cache", replica.addr, "--yes");
 
     await primary.kill("SIGKILL");
 
     await sees(["nodes", "list"], new RegExp(`${replica.addr} +healthy +in `));
     assert.ok(await replica.isWritable());
+    assert.doesNotMatch((await duckctl("status")).out, /No healthy nodes/);
+    await run("nodes", "disable", "cache", replica.addr, "--yes");
+    await sees(["nodes", "list"], new RegExp(`${replica.addr} +healthy +out `));
   });
 
   void test("a renamed cluster keeps its primary, although a fenced replica is its first node", async (t) => {

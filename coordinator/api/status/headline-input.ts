@@ -1,7 +1,7 @@
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import type { EventType } from "../../../common/events/catalogue.js";
 import type { ProxySyncStatus } from "../../deliver/sync-status.js";
-import { openFenceOf } from "../../state/failover/primary.js";
+import { asRouted, openFenceOf } from "../../state/failover/primary.js";
 import type { EventRecord, NodeRecord } from "../../state/model.js";
 import { heldStateOf, isAssessed, clusterNodes, nodeCounts } from "../../state/state.js";
 import { floorToSecond } from "../../../common/text/time-format.js";
@@ -47,7 +47,7 @@ export function headlineInputOf(context: ControlContext, problems: readonly Prob
     isQuorumLost:
       missing.length > 0 && isMajorityMissing(members) && log.status().storeSilentMs !== undefined,
     clusters: Object.values(config.value.clusters).map((cluster) => {
-      const nodes = clusterNodes(replica.state, cluster.name);
+      const nodes = clusterNodes(replica.state, cluster.name).map((node) => asRouted(replica.state, node));
       const health = clusterHealthOf(cluster, nodes, nowMs);
       const isFenced = cluster.failover === "auto" && openFenceOf(replica.state, cluster.name) !== undefined;
       const lacksPrimary =

@@ -51,7 +51,7 @@ export function currentPrimary(
     // Health checks that predate the promotion describe a replica, perhaps a fenced one. Clients do not wait for newer ones.
     const isRunning = record?.end.run !== undefined || heldStateOf(committed) !== "down";
     const isJustPromoted = isRunning && committed.cutIndex < (record?.end.index ?? 0);
-    const routed = record?.ignoresOverride === true ? { ...committed, overlay: null } : committed;
+    const routed = asRouted(state, committed);
     const isServing = isJustPromoted ? routed.overlay === null : servesAsPrimary(routed);
     if (isServing || clusterConfig(state, cluster)?.failover === "auto")
       return { node: committed, isServing };
@@ -66,6 +66,12 @@ export function currentPrimary(
   if (serving !== undefined) return { node: serving, isServing: true };
   const last = claimants.find((node) => node === committed) ?? claimants[0] ?? committed;
   return last === undefined ? null : { node: last, isServing: false };
+}
+
+/** The node without its override, if a failover had to promote it nevertheless. */
+export function asRouted(state: Pick<StateView, "failovers">, node: NodeRecord): NodeRecord {
+  const record = node.overlay === null ? undefined : primaryRecord(state, node.cluster);
+  return record?.ignoresOverride === true && record.to === node.addr ? { ...node, overlay: null } : node;
 }
 
 /** The role that other tools see. A dead primary keeps its role in the state, and must not appear beside its successor. */

@@ -9,6 +9,7 @@ import type { NodeAttributes, NodeRef, Overlay } from "../../../common/model/nod
 import { isSameTags, tagsField } from "../../../common/model/tags.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
+import { primaryRecord } from "../failover/primary.js";
 import type { AgentRecord, CommandResult, NodeRecord } from "../model.js";
 import { firstRotation } from "./rotation.js";
 import { allAddrs, clusterConfig, declaredNodes, quoteList, stableJson } from "../state.js";
@@ -246,6 +247,12 @@ export function setNodeOverlay(
 ): void {
   if (stableJson(node.overlay) === stableJson(overlay)) return;
   context.replaceNode({ ...node, overlay });
+  const primary = primaryRecord(context.state, node.cluster);
+  // A failover has ignored the earlier override, not this one.
+  if (primary?.to === node.addr && primary.ignoresOverride === true) {
+    const { ignoresOverride: _ignoresOverride, ...record } = primary;
+    context.state.failovers.set(record.id, record);
+  }
   const change = overlay === null ? `override removed (was ${node.overlay?.kind ?? ""})` : overlay.kind;
   context.emit({
     type: "overlay",

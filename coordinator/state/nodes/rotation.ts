@@ -9,7 +9,7 @@ import type { Overlay, Placement, Rotation } from "../../../common/model/node.js
 import { acceptsTraffic } from "./accepts-traffic.js";
 import { allows } from "../features.js";
 import type { NodeRecord, StateView } from "../model.js";
-import { currentPrimary, primaryRecord } from "../failover/primary.js";
+import { asRouted, currentPrimary, primaryRecord } from "../failover/primary.js";
 import { mayServeReads } from "./readers.js";
 import { legacyRotation } from "./legacy-rotation.js";
 import { chooseRotation } from "./ranking.js";
@@ -108,9 +108,8 @@ export function placeOfOverlay({ kind }: Overlay): Placement {
 function fixedPlaceOf(node: NodeRecord, inputs: RotationInputs): Placement | null {
   const { state } = inputs;
   if (node.isStopped === true) return placeOfStopped(node);
-  const isLastResort =
-    node === inputs.primary && primaryRecord(state, node.cluster)?.ignoresOverride === true;
-  if (node.overlay !== null && !isLastResort) return placeOfOverlay(node.overlay);
+  const { overlay } = asRouted(state, node);
+  if (overlay !== null) return placeOfOverlay(overlay);
   if (node.standby !== "" || isRivalPrimary(node, inputs)) return { place: "out", rule: "standby" };
   const isRanked = allows(state, "rankedRotation");
   const isHealthy = heldStateOf(node) === "healthy";

@@ -37,7 +37,7 @@ export async function withConnection<Result>(
     await connection.open();
     return await work(connection);
   } catch (thrown) {
-    throw thrown instanceof ConnectionError && connection.peer === null
+    throw thrown instanceof ConnectionError && connection.peer === null && !isLocalFailure(thrown)
       ? new UnreachableError(thrown.kind, thrown.message, thrown.cause)
       : thrown;
   } finally {
@@ -45,4 +45,10 @@ export async function withConnection<Result>(
     signal.removeEventListener("abort", close);
     close();
   }
+}
+
+/** A failed lookup or a lack of file descriptors says nothing about the server. */
+function isLocalFailure({ cause }: ConnectionError): boolean {
+  const code = (cause as NodeJS.ErrnoException | undefined)?.code ?? "ETIMEDOUT";
+  return !["ETIMEDOUT", "ECONNREFUSED", "EHOSTUNREACH", "ENETUNREACH"].includes(code);
 }

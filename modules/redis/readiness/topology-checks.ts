@@ -72,7 +72,7 @@ function checkReplicas(
       node.isEligible
         ? []
         : advice(
-            `Not eligible for promotion: ${AFFECTED} (${node.ineligibleBecause})`,
+            `${node.addr === wouldPromote ? "Promoted only after a wait for the primary" : "Not eligible for promotion"}: ${AFFECTED} (${node.ineligibleBecause})`,
             `${remedyFor(node.addr)}. ${details}`,
           ),
     );

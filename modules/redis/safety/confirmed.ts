@@ -46,7 +46,9 @@ export type Unproven = {
 export function proveConfirmed(facts: ConfirmationFacts, target: string): Proof | Unproven {
   const { lineage, wholePrimary, rivals, equalPairs } = facts;
   const holders = possibleHolders(facts);
-  const own = holders.find(({ addr }) => addr === target)?.status ?? null;
+  const found = holders.find(({ addr }) => addr === target)?.status ?? null;
+  // A replica confirms a write even if it fails to apply it.
+  const own = found?.hasFailedWrites === true && target !== wholePrimary ? null : found;
   const isCovered = ({ addr, status }: Holder): boolean =>
     own !== null && status !== null && (addr === target || covers(lineage, own, status));
   const witnesses = holders

@@ -505,10 +505,8 @@ test("the docs state every rule, assumption and exception by name", () => {
     const page = readFileSync(new URL(`../../../docs/${path}`, import.meta.url), "utf8");
     return names.filter((name) => !page.includes(`\`${name}\``));
   };
-  const guarantees = RULES.filter((rule) => rule !== "replicas-rejoin");
 
-  assert.deepEqual(missingIn("redis/guarantees.md", [...guarantees, ...ASSUMPTIONS]), []);
-  assert.deepEqual(missingIn("how-to/testing.md", ["replicas-rejoin", ...EXCEPTIONS]), []);
+  assert.deepEqual(missingIn("redis/guarantees.md", [...RULES, ...ASSUMPTIONS, ...EXCEPTIONS]), []);
 });
 
 test("a confirmed write is excused only if its holder has restarted from an AOF", () => {

@@ -130,3 +130,18 @@ test("a former primary is backed up before it copies a damaged successor, althou
 
   assert.deepEqual([beside(false), beside(true)], ["attach x:1", "backUp x:1"]);
 });
+
+test("wait_replicas accepts no proof for a replica on which writes have failed", () => {
+  const roster = { waitReplicas: 1, members: { "a:1": { runId: "run" }, "b:1": { runId: "b" } } };
+  const after = (hasFailedWrites) =>
+    planned([exited(), fenced("b:1", { runId: "b", hasFailedWrites })], {
+      policy: { ...CONFIG_DEFAULTS.failover, waitReplicas: 1 },
+      evidence: someEvidence({
+        roster,
+        replicas: { "b:1": { runId: "b", behindSinceMs: null, exclusion: null } },
+      }),
+    });
+
+  assert.equal(after(false), "begin b:1");
+  assert.match(after(true), /may hold confirmed writes that b:1 lacks/);
+});

@@ -15,6 +15,7 @@ import {
   diagnose,
   hasRestarted,
   isAgentLate,
+  isHeldByOperator,
   isSeenServing,
   mayBeSlow,
 } from "./primary-health.js";
@@ -27,13 +28,7 @@ import type { ClusterView, FailoverAction, LiveServer, PrimaryChoice, ServerView
 type Cause = Pick<PrimaryChoice, "reason" | "isForStall">;
 
 export function planRecovery(view: ClusterView, primary: ServerView): FailoverAction {
-  // An operator has put the primary in maintenance, for example to restart it.
-  if (
-    primary.node.overlay?.kind === "maintenance" &&
-    view.record?.isInterim !== true &&
-    primary.status?.isLoading !== false
-  )
-    return wait("notManaged");
+  if (isHeldByOperator(view, primary) && primary.status?.isLoading !== false) return wait("notManaged");
   // The target of the failover in progress may have accepted writes already.
   const promoted = view.servers
     .filter(isLive)
@@ -124,7 +119,7 @@ function planSuccession(view: ClusterView, primary: ServerView, cause: Cause): F
   const holders = andList(dataWait.missing.map(({ addr }) => addr));
   if (nowMs >= untilMs) {
     const risk = `${best.addr} ${shortfallOf(view, best)?.text ?? "may lack the last writes"}`;
-    const reason = `${cause.reason}. ${risk}. Newer writes may remain on ${holders}, and are backed up if they return`;
+    const reason = `${cause.reason}. ${risk}. Newer writes may remain on ${holders}. A server that returns with them is backed up`;
     return planAutoPromotion(view, best, { ...cause, reason });
   }
   const isPrimaryMissing = dataWait.missing.includes(primary);
@@ -134,7 +129,7 @@ function planSuccession(view: ClusterView, primary: ServerView, cause: Cause): F
       isPrimaryMissing ? noReplica : `${cause.reason} and may have lost data that ${holders} still holds`,
     );
   const until = formatUtcTime(wallMs + untilMs - nowMs, wallMs);
-  const situation = `${cause.reason}. ${best.addr} may lack writes, so failover waits for ${isPrimaryMissing ? "the primary" : holders} until ${until}, and then promotes ${best.addr}`;
+  const situation = `${cause.reason}. ${best.addr} ${shortfallOf(view, best)?.isKnown === true ? "lacks" : "may lack"} writes, so failover waits for ${isPrimaryMissing ? "the primary" : holders} until ${until}, and then promotes ${best.addr}`;
   return { ...waitForOperator(view, situation), untilMs };
 }
 

@@ -21,7 +21,7 @@ import {
   someEvidence,
   withTerms,
 } from "../../../../test/support/failover-views.js";
-import { BY_INITIAL_PRIMARY } from "../../../../common/model/redis/failover.js";
+import { BY_ADOPTION } from "../../../../common/model/redis/failover.js";
 import { nodeRecord } from "../../../../test/support/fake-replica.js";
 import type { Activity } from "../../../../common/model/redis/lease.js";
 import type { ServerStatus } from "../../../../common/redis/status.js";
@@ -974,20 +974,21 @@ test("a fenced server with data is not the first primary while the view may be i
     );
 });
 
-test("a cluster that is renamed while all its servers are fenced keeps the newest data", () => {
+test("a cluster that is renamed during an outage records its former primary, if nothing has replaced that", () => {
   const inherited = { ...aView([]).record, cluster: "old", replication: someEvidence() };
   const renamed = { primary: undefined, record: undefined, evidence: undefined, inherited };
-  const replicas = [fenced("b:1", { offset: 1_001 }), fenced("c:1", {})];
+  const [old, second, third] = [fenced("a:1", FROM_AOF), fenced("b:1", {}), fenced("c:1", {})];
+  const inProgress = { ...failoverTo("a:1"), by: BY_ADOPTION };
+  const elsewhere = aServer("c:1", { source: "x:1", isLinkUp: true, replicationId: "x" });
 
-  assert.equal(planned([fenced("a:1", { offset: 1_100 }), ...replicas], renamed), "begin a:1");
-  assert.equal(planned([fenced("a:1", FROM_AOF), ...replicas], renamed), "begin b:1");
-  assert.match(planned([fenced("a:1", FROM_AOF), replicas[1]], renamed), /^wait: Cannot choose/);
-  const inProgress = { ...failoverTo("a:1"), by: BY_INITIAL_PRIMARY };
+  assert.equal(planned([old, second, third], renamed), "begin a:1");
   assert.equal(
-    planned([healthy, fenced("b:1", {}), replicas[1]], { ...renamed, inProgress, expiredRunId: "run" }),
-    "promote a:1",
-    "a working primary is not fenced",
+    plan(aView([old, second, third], { ...renamed, inProgress })).clearance,
+    null,
+    "it stays fenced",
   );
+  for (const others of [[second], [second, elsewhere], [fenced("b:1", FROM_AOF), fenced("c:1", FROM_AOF)]])
+    assert.match(planned([old, ...others], renamed), /^wait: Cannot choose/);
 });
 
 test("a later leader replaces a primary that an earlier one saw close its connections, even by an unwatched replica", () => {

@@ -1,6 +1,6 @@
 /** Decides the next step for one Redis cluster. Pure. Start here: the rules are in order of priority. */
 import { leavesRolesAlone } from "../../../../common/config/cluster-types.js";
-import { BY_AUTO_FAILOVER, isAutomatic } from "../../../../common/model/redis/failover.js";
+import { isAutomatic } from "../../../../common/model/redis/failover.js";
 import { defersToPrimary } from "./candidates.js";
 import { planExternal } from "./external-primary.js";
 import { planAdoption, planBootstrap } from "./plan-adoption.js";
@@ -40,8 +40,7 @@ function desiredAction(view: ClusterView): FailoverAction {
   const external = planExternal(view);
   if (external !== null) return external;
   // 5. Choose the first primary.
-  if (primary === undefined)
-    return mode === "auto" ? (planInherited(view) ?? planBootstrap(view)) : wait("notManaged");
+  if (primary === undefined) return mode === "auto" ? planBootstrap(view) : wait("notManaged");
   // 6. If roles were changed without the coordinators, record the live topology.
   const adoption = planAdoption(view, primary);
   if (adoption !== null) return adoption;
@@ -53,17 +52,6 @@ function desiredAction(view: ClusterView): FailoverAction {
   return primary.status?.role === "fenced" && hasNoWriter
     ? wait("blocked", fencedWhilePaused(view, primary))
     : wait("notManaged");
-}
-
-/** A cluster that was renamed during an outage recovers by the record of its former name, once all its servers are nodes. */
-function planInherited(view: ClusterView): FailoverAction | null {
-  const { inherited: record, servers, inProgress } = view;
-  const [primary, evidence] = [serverAt(view, record?.to ?? ""), record?.replication];
-  if (primary === undefined || evidence === undefined) return null;
-  const isComplete = Object.keys(evidence.replicas).every((addr) => serverAt(view, addr) !== undefined);
-  const promoted = inProgress?.by === BY_AUTO_FAILOVER ? inProgress.to : undefined;
-  const hasWriter = servers.some(({ addr, status }) => status?.role === "primary" && addr !== promoted);
-  return isComplete && !hasWriter ? planRecovery({ ...view, record, evidence, primary }, primary) : null;
 }
 
 /** A switchover demotes the old primary before it promotes the new one, so the roles show how far it got. */

@@ -150,3 +150,8 @@ export function hasOverdueScript({ nowMs, policy }: ClusterView, server: ServerV
   if (failure?.kind !== "busy" || isForeign || addr === policy.externalPrimary) return false;
   return nowMs - Math.max(respondedMs, attempts.scriptStoppedMs ?? -Infinity) >= policy.busyTimeoutMs;
 }
+
+/** An operator has taken the primary out of service, for example to restart it. A drain only moves traffic. */
+export function isHeldByOperator({ record }: ClusterView, { node: { overlay } }: ServerView): boolean {
+  return overlay !== null && overlay.kind !== "drain" && record?.isInterim !== true;
+}

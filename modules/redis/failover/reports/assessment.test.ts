@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { exited, fenced, fromRdb } from "../../../../test/support/failover-plans.js";
 import { aServer, aView, anAgent, someEvidence, withTerms } from "../../../../test/support/failover-views.js";
 import { assess } from "./assessment.js";
 
@@ -30,4 +31,10 @@ test("the checklist finds a lost host that the gate would not let a replica repl
   assert.deepEqual(outlook([primary, replica], withTerms({ promotable: [] })), ["b:1", false]);
   assert.deepEqual(outlook([unguarded, replica]), ["b:1", false]);
   assert.deepEqual(outlook([unguarded, replica], { evidence }), ["b:1", true]);
+});
+
+test("during a wait for data, the checklist names the server that is promoted at its end", () => {
+  const evidence = someEvidence({ lastSeen: undefined });
+
+  assert.deepEqual(outlook([exited(), fenced("b:1", fromRdb(500))], { evidence }), ["b:1", undefined]);
 });

@@ -79,5 +79,9 @@ function currentSuccessor(
   ineligibilityOf: (server: ServerView) => string | null,
 ): string | null {
   const eligible = view.servers.filter(isLive).filter((server) => ineligibilityOf(server) === null);
-  return rankCandidates(view, eligible)[0]?.addr ?? null;
+  const { primary } = view;
+  return (
+    rankCandidates(view, eligible)[0]?.addr ??
+    (primary?.status === null ? rehearse(view, primary, "crash") : null)
+  );
 }

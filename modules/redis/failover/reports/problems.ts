@@ -9,7 +9,7 @@ import { formatBytes } from "../../../../common/text/format-bytes.js";
 import { divergedBytes } from "../../safety/history.js";
 import { ineligibility, knownLossBytes } from "../plan/candidates.js";
 import { positionOf } from "../datasets/lineage.js";
-import { isServing } from "../plan/primary-health.js";
+import { isHeldByOperator, isServing } from "../plan/primary-health.js";
 import { rankCandidates } from "../plan/succession.js";
 import { isForeignPrimary, isLive, wait } from "../view.js";
 import type {
@@ -97,8 +97,7 @@ export function outageProblems(name: string, view: ClusterView | null): readonly
     const message = `The primary ${primary.addr} is shutting down, and holds back writes while it waits for its replicas`;
     return [{ isFallback: true, message, hint }];
   }
-  if (primary === undefined || primary.node.overlay?.kind === "maintenance" || isServing(view, primary))
-    return [];
+  if (primary === undefined || isHeldByOperator(view, primary) || isServing(view, primary)) return [];
   if (nowMs - (primary.writableMs ?? -Infinity) < TIMING.absentMs) return [];
   if (primary.status?.role === "fenced") return [{ isFallback: true, ...fencedPrimary(name, primary.addr) }];
   // A server that rejects only clusterduck's login may still serve its clients.

@@ -4,11 +4,15 @@ import { plan } from "../plan/plan.js";
 import { isLive } from "../view.js";
 import type { AgentView, ClusterView, LiveServer, ServerView } from "../view.js";
 
-/** The server that is promoted if the fault never ends, once all waits are over. Null if an operator is needed. */
-export function rehearse(view: ClusterView, primary: LiveServer, fault: "crash" | "lostHost"): string | null {
+/** The server that is promoted if the fault, or the one that the primary has, never ends, once all waits are over. Null if an operator is needed. */
+export function rehearse(view: ClusterView, primary: ServerView, fault: "crash" | "lostHost"): string | null {
   const { downAfterMs, waitForPrimaryMs = 0 } = view.policy;
   const laterMs = downAfterMs + Math.max(TIMING.dataWaitMs, waitForPrimaryMs);
-  const failed = fault === "crash" ? crashed(primary, view.nowMs + laterMs) : lost(primary, view.nowMs);
+  const failed = !isLive(primary)
+    ? primary
+    : fault === "crash"
+      ? crashed(primary, view.nowMs + laterMs)
+      : lost(primary, view.nowMs);
   const servers = view.servers.map((server) => (server === primary ? failed : later(server, laterMs)));
   const action = plan({
     ...view,

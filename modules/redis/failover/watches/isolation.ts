@@ -19,6 +19,7 @@ export type IsolationOptions = {
 
 type Suspicion = {
   readonly addr: string;
+  readonly sinceMs: number;
   nextRoundMs: number;
   /** When the last round began in which the majority did not fail. Rounds overlap, so an earlier one may end later. */
   clearedMs: number;
@@ -55,7 +56,12 @@ export class IsolationWatch {
     }
     // The replicas of a new primary need a moment to connect.
     if (this.#suspicion?.addr !== addr)
-      this.#suspicion = { addr, nextRoundMs: nowMs + TIMING.heartbeatMs, clearedMs: -Infinity };
+      this.#suspicion = {
+        addr,
+        sinceMs: nowMs,
+        nextRoundMs: nowMs + TIMING.heartbeatMs,
+        clearedMs: -Infinity,
+      };
     if (nowMs >= this.#suspicion.nextRoundMs)
       void this.#runRound(this.#suspicion, nowMs, Math.max(seenMs, nowMs - TIMING.secondMs));
     const { isolation } = this.#suspicion;
@@ -94,7 +100,10 @@ export class IsolationWatch {
     }
     suspicion.isolation = undefined;
     suspicion.clearedMs = startedMs;
-    suspicion.nextRoundMs = clock.monotonicMs() + TIMING.absentMs;
+    // A replica can be fenced or syncing for hours.
+    suspicion.nextRoundMs =
+      clock.monotonicMs() +
+      Math.min(TIMING.refreshMs, Math.max(TIMING.secondMs, startedMs - suspicion.sinceMs));
   }
 }
 
