@@ -18,6 +18,8 @@ type Roles = { readonly primary: SimulatedRedis; readonly replica: SimulatedRedi
 export type HarmlessFault = readonly [maxMs: number, start: (world: FailoverWorld, roles: Roles) => EndFault];
 
 const SHORT_MS = 3_000;
+/** systemd waits a second, and the agent needs less than another to start. */
+const RESTART_MS = 2_000;
 /** Stands for any duration. */
 const LONG_MS = 12_000;
 /** Longer than a lease of 5 s that began during the fault. */
@@ -45,7 +47,7 @@ export const HARMLESS_FAULTS = {
     (world, { replica }) => together(freezeLeader(world), stallHost(world, replica)),
   ],
   "the primary's agent pauses": [LONG_MS, (world, { primary }) => stallAgent(world, primary)],
-  "the primary's agent restarts": [SHORT_MS, (world, { primary }) => stopAgents(world, [primary])],
+  "the primary's agent restarts": [RESTART_MS, (world, { primary }) => stopAgents(world, [primary])],
   "the agents stop, and then the coordinators": [
     LONG_MS,
     (world) => inTurn(world, stopAgents(world, world.servers), () => stopCoordinators(world.coordinators)),

@@ -38,7 +38,7 @@ function reliefOf(view: ClusterView, primary: LiveServer): Relief | null {
     };
   if (view.record?.isInterim === true)
     return { reason: `${addr} was promoted only because it had the newest data`, accepts: isSound };
-  if (hasLostAgent(view, primary))
+  if (view.nowMs >= handoverDueMs(view, primary))
     return {
       reason: `${addr} has lost its agent, so it could not be replaced if its host failed too`,
       accepts: (replica) => isSound(replica) && isFenceable(replica),
@@ -46,11 +46,15 @@ function reliefOf(view: ClusterView, primary: LiveServer): Relief | null {
   return null;
 }
 
-/** An agent that has exited gets `down_after` to restart. One that hangs may be only overloaded, and gets longer. */
-function hasLostAgent(view: ClusterView, primary: LiveServer): boolean {
-  const { agent } = primary;
-  if (agent?.state !== "unable" || hasFreshReport(view, primary)) return false;
-  return agent.endedMs === null
-    ? view.nowMs - Math.max(agent.reportedMs, primary.watchedMs) >= TIMING.absentMs + TIMING.restartMs
-    : view.nowMs - agent.endedMs >= Math.max(view.policy.downAfterMs, TIMING.absentMs);
+/**
+ * When a primary without an agent hands over. Infinity while it has one. An agent that has exited may be restarting,
+ * but its host may also be shutting down. One that hangs may be only overloaded, and gets longer.
+ */
+export function handoverDueMs(view: ClusterView, primary: LiveServer): number {
+  const { agent, watchedMs } = primary;
+  if (agent?.state !== "unable" || hasFreshReport(view, primary)) return Infinity;
+  // Operators keep `down_after` 2 s above the longest pause that they expect.
+  const pauseMs = Math.max(TIMING.absentMs, view.policy.downAfterMs - 2 * TIMING.secondMs);
+  if (agent.endedMs !== null) return agent.endedMs + pauseMs;
+  return Math.max(agent.reportedMs, watchedMs) + pauseMs + TIMING.restartMs;
 }

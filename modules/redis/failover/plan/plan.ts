@@ -5,13 +5,13 @@ import { defersToPrimary } from "./candidates.js";
 import { planExternal } from "./external-primary.js";
 import { planAdoption, planBootstrap } from "./plan-adoption.js";
 import { planRecovery } from "./plan-recovery.js";
-import { planRelief } from "./plan-relief.js";
+import { handoverDueMs, planRelief } from "./plan-relief.js";
 import { planRepairs } from "./plan-repairs.js";
 import { planRequest } from "./plan-request.js";
 import { hasOverdueScript, isServing } from "./primary-health.js";
 import { fencedWhilePaused } from "../reports/problems.js";
 import { isLive, serverAt, wait } from "../view.js";
-import type { FailoverAction, ClusterView } from "../view.js";
+import type { FailoverAction, ClusterView, LiveServer } from "../view.js";
 
 export function plan(view: ClusterView): FailoverAction {
   const action = desiredAction(view);
@@ -45,13 +45,21 @@ function desiredAction(view: ClusterView): FailoverAction {
   const adoption = planAdoption(view, primary);
   if (adoption !== null) return adoption;
   // 7. Keep a working primary, and make all other servers replicate from it.
-  if (isServing(view, primary)) return planRelief(view, primary) ?? planRepairs(view, primary);
+  if (isServing(view, primary)) return planForWorkingPrimary(view, primary);
   // 8. Replace or resume a primary that does not work.
   if (mode === "auto") return planRecovery(view, primary);
   const hasNoWriter = view.servers.every(({ status }) => status?.role !== "primary");
   return primary.status?.role === "fenced" && hasNoWriter
     ? wait("blocked", fencedWhilePaused(view, primary))
     : wait("notManaged");
+}
+
+function planForWorkingPrimary(view: ClusterView, primary: LiveServer): FailoverAction {
+  const action = planRelief(view, primary) ?? planRepairs(view, primary);
+  const untilMs = handoverDueMs(view, primary);
+  return action.kind === "wait" && untilMs > view.nowMs && untilMs < Infinity
+    ? { ...action, untilMs }
+    : action;
 }
 
 /** A switchover demotes the old primary before it promotes the new one, so the roles show how far it got. */

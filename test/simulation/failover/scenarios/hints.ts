@@ -38,7 +38,7 @@ async function assertRecovers(world: FailoverWorld): Promise<void> {
 const UNFENCED = {
   "has no agent": async (world: FailoverWorld, primary: SimulatedRedis) => {
     world.agentOf(primary).kill();
-    await world.run(4_000);
+    await world.run(2_000);
     const heal = partition(world, primary.host);
     const restore = (): void => (heal(), world.agentOf(primary).start());
     return { hint: await hintOf(world, /no agent can fence it/), restore };

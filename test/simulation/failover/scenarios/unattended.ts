@@ -51,6 +51,16 @@ for (const gapMs of [0, 1_000, 2_500, 4_500, 8_000])
     await runUntilReplaced(world, servers[0], 7_000);
   });
 
+scenario("a host that loses power 4 s after its agent has stopped is replaced", async () => {
+  const { world, servers } = await start();
+  world.agentOf(servers[0]).kill();
+  await world.run(4_000);
+
+  powerOff(world, servers[0]);
+
+  await runUntilReplaced(world, servers[0], 7_000);
+});
+
 for (const [what, lose] of [
   ["has exited", (world, redis) => world.agentOf(redis).kill()],
   ["hangs", stallAgent],
