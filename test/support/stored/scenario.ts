@@ -64,7 +64,7 @@ ${since(18, '    tags: [v2, "rule=Host(`a`, `b`)"]\n')}    health_checks: [{ typ
     type: redis
     health_checks: [{ type: basic, password: example }, { type: info, max_lag: 5s }]
     policy: { quorum: any, damping: false }
-    purge_unavailable: 1h${since(14, "\n    failover: auto\n    failsafe: false\n    incidents: { wait: 5s }")}${since(15, `\n    failover_policy: { down_after: 2s${since(21, `, connect_by: ip, bootstrap_expect: ${level >= 22 ? 2 : 1}, wait_for_primary: 5m`)}${since(22, ", wait_replicas: 1, wait_aof: true, external_primary: 'old.invalid:6379'")} }`)}
+    purge_unavailable: 1h${since(14, "\n    failover: auto\n    failsafe: false\n    incidents: { wait: 5s }")}${since(15, `\n    failover_policy: { down_after: 2s${since(21, `, connect_by: ip, bootstrap_expect: ${level >= 22 ? 2 : 1}, wait_for_primary: 5m`)}${since(22, ", wait_replicas: 1, wait_aof: true, external_primary: 'old.invalid:6379'")}${since(23, ", accept_data_loss: true")} }`)}
   other:
     type: tcp
     health_checks:
