@@ -20,7 +20,7 @@ import { isPromotable } from "../leases/lease-terms.js";
 import { positionOf } from "../datasets/lineage.js";
 import { hasProcessExited, isAgentLate } from "./primary-health.js";
 import { isLive } from "../view.js";
-import type { ClusterView, LiveServer, ServerView } from "../view.js";
+import type { ClusterView, LiveServer } from "../view.js";
 
 type Standing = Dataset["standing"];
 
