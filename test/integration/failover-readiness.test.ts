@@ -57,6 +57,8 @@ longTest(
 
     const connected = await answering("y");
     assert.match(connected.err, /it is still connected/);
+    // The primary would hand over by itself to a replica that has an agent.
+    await replica.stopAgent();
     await primary.stopAgent();
     await untilLost("first");
     const declined = await answering("n");
@@ -75,7 +77,6 @@ longTest(
     await assert.rejects(primary.client.set("after", "2"), /READONLY/);
     await tier.eventually(["status"], ({ out }) => out.includes(`${replica.addr} is the only node`));
 
-    await replica.stopAgent();
     await untilLost("second");
     const refused = await tier.duckctl("agents", "remove", "second", "--yes");
     assert.equal(refused.code, 6);
