@@ -192,7 +192,7 @@ export const SINCE = {
   requestEvidence: 23,
   /** A trigger run with an unknown outcome is followed by one for the present state, and every sent alert is resolved. */
   convergentTriggers: 23,
-  /** A failover policy has `accept_data_loss`, and an interim primary gets traffic despite its override. */
+  /** A failover policy has `accept_data_loss`, an interim primary gets traffic despite its override, and records follow a rename. */
   unattendedFailover: 23,
 } as const;
 

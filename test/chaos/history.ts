@@ -55,6 +55,7 @@ export type Role = {
   /** The host that the server replicates from. Null for a primary, and for a fenced server. */
   readonly source: Host | null;
   readonly link: "up" | "syncing" | "down";
+  readonly isPrimary?: boolean;
 };
 
 /** A third local client reads each server's role and its list of writes. */

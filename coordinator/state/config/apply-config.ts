@@ -9,6 +9,7 @@ import { counted } from "../../../common/text/plural.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { expirePrimaryRecord } from "../failover/failovers.js";
+import { followRename } from "../failover/rename.js";
 import { differenceOf, archiveConfig, describeDifference } from "./config-history.js";
 import { asStored, configAtLevel } from "../migrate.js";
 import type { ConfigRecord, ProjectedFileRecord } from "./model.js";
@@ -83,10 +84,10 @@ export function applyConfig(context: ApplyContext, command: ApplyConfigCommand):
     ...secretValuesField(command.secretValues),
   };
   for (const cluster of Object.values(before.value.clusters)) expirePrimaryRecord(context, cluster);
-  removeClusters(context, before);
   for (const cluster of Object.values(value.clusters)) {
     applyCluster(context, cluster, clusterConfig({ config: before }, cluster.name));
   }
+  removeClusters(context, before);
   cancelOrphanedRuns(context);
   dropDeliveries(context, before.value.balancers);
   beginRollouts(context, before.value.balancers);
@@ -119,8 +120,12 @@ function describeSource(by: string, source: "file" | "api"): string {
 }
 
 function removeClusters(context: ApplyContext, before: ConfigRecord): void {
+  const added = Object.keys(context.state.config.value.clusters).filter(
+    (name) => clusterConfig({ config: before }, name) === undefined,
+  );
   for (const name of Object.keys(before.value.clusters)) {
     if (clusterConfig(context.state, name) !== undefined) continue;
+    followRename(context, name, added);
     for (const node of clusterNodes(context.state, name)) context.removeNode(node);
   }
 }

@@ -287,13 +287,7 @@ export class Executor {
       journal.step(`Replicated writes had failed on ${to} (unexpected_error_replies), so it may lack data`);
     const note = by === BY_INITIAL_PRIMARY || by === BY_ADOPTION ? reason : "";
     const end = { isDone: true, note, pauseMs, ...(confirmedWrites && { confirmedWrites }) };
-    const inherited =
-      view.inherited?.to === to && status?.role !== "primary" ? view.inherited.replication : undefined;
-    if (inherited !== undefined) {
-      // The agents have forgotten the terms of the former cluster.
-      const { terms: _terms, ...evidence } = inherited;
-      await journal.end(record, end, { ...evidence, term: this.#term });
-    } else if (before === null || status === null) await journal.end(record, end);
+    if (before === null || status === null) await journal.end(record, end);
     else {
       const evidence = this.#firstEvidence(view, record, { candidate: before, primary: status });
       await journal.end(record, { ...end, run: status.runId }, evidence);

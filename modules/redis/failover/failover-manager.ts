@@ -56,7 +56,7 @@ export class FailoverManager {
       onChange: (cluster) => this.#reconcilers.get(cluster)?.wake(),
       onReport: (cluster) => this.#reconcilers.get(cluster)?.onReport(),
     });
-    this.#handover = new LeaderHandover(log, options.logger);
+    this.#handover = new LeaderHandover(log, options.logger, options.coordinators);
     this.#pacer = new CyclePacer(options.clock);
     this.#unsubscribe = [
       relayLeases(options),

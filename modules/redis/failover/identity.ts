@@ -31,8 +31,8 @@ export function identityFailure(
     (status.isLinkUp && status.replicationId === evidence?.history[0]?.id);
   const hasOtherServer = isReporting && agent.state !== "unable" && agent.runId !== "";
   // Where addresses do not move between pods, a server that still waits for a role is not another application's.
-  const isUnclaimed =
-    status.role === "fenced" && status.uptimeMs >= TIMING.restartMs && policy.connectBy !== "ip";
+  const hadChance = agent.state === "unable" || status.uptimeMs >= TIMING.restartMs;
+  const isUnclaimed = status.role === "fenced" && hadChance && policy.connectBy !== "ip";
   return (isKnown || isUnclaimed) && !hasOtherServer ? null : UNIDENTIFIED;
 }
 

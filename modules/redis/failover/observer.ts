@@ -32,7 +32,7 @@ import { hasClosed } from "./plan/presumption.js";
 import { Probe } from "./probe.js";
 import { cooldownUntilMs, formerPrimary, mayPredateRestore, recordElsewhere, recordsOf } from "./records.js";
 import { RosterTracker } from "./leases/roster-tracker.js";
-import { lastSightingMs, withSightings } from "./watches/sightings.js";
+import { sightingsOf, withSightings } from "./watches/sightings.js";
 import type { ServerAttempts, ClusterView, OperatorRequest, ProbeFailure, ServerView } from "./view.js";
 
 export type ObserverOptions = IsolationOptions & {
@@ -73,6 +73,7 @@ export class ClusterObserver {
   readonly #minReplicas = new MinReplicasReader();
   readonly #outsider: OutsiderWatch;
   #checks: readonly CheckConfig[] = [];
+  #elsewhere: FailoverRecord | undefined;
   #tracker: EvidenceTracker | null = null;
   #roster = new RosterTracker();
   /** The committed state behind the last view, and the log index up to which it is known to be unchanged. */
@@ -121,7 +122,6 @@ export class ClusterObserver {
     const servers = withoutDuplicates(probed, [record?.to, inProgress?.to]).map((server) =>
       server.addr === record?.to ? this.#primaryView(server, probed) : server,
     );
-    const elsewhere = recordElsewhere(state, cluster);
     const mode = clusterConfig(state, cluster)?.failover ?? "manual";
     const wallMs = clock.wallMs();
     const policy = failoverPolicyOf(state, cluster);
@@ -141,8 +141,9 @@ export class ClusterObserver {
       retired,
       record,
       expiredRunId:
-        record === undefined ? (lastChange(state, cluster) ?? elsewhere)?.replication?.runId : undefined,
-      inherited: elsewhere && clusterConfig(state, elsewhere.cluster) === undefined ? elsewhere : undefined,
+        record === undefined
+          ? (lastChange(state, cluster) ?? this.#elsewhere)?.replication?.runId
+          : undefined,
       outsider: this.#outsider.workingAt(clock.monotonicMs()),
       mayBeRestored: record !== undefined && mayPredateRestore(state, record),
       formerPrimary: formerPrimary(records),
@@ -224,14 +225,11 @@ export class ClusterObserver {
   #primaryView(server: ServerView, servers: readonly ServerView[]): ServerView {
     const { cluster, replica, clock } = this.#options;
     const evidence = this.#tracker?.evidence;
-    const primary = withSightings(server, servers, evidence, clock.monotonicMs());
-    if (clusterConfig(replica.state, cluster)?.failover !== "auto") return primary;
-    const seenMs = lastSightingMs(
-      server.addr,
-      { servers, evidence },
-      { dateOf: ({ reportedMs }) => reportedMs, countsWrites: true },
-    );
-    return this.#isolation.apply(primary, seenMs, { servers, evidence });
+    const seen = sightingsOf(server.addr, { servers, evidence });
+    const primary = withSightings(server, seen, clock.monotonicMs());
+    return clusterConfig(replica.state, cluster)?.failover === "auto"
+      ? this.#isolation.apply(primary, Math.max(seen.reportedMs, seen.advancedMs), { servers, evidence })
+      : primary;
   }
 
   #hasSameBasis(): boolean {
@@ -394,6 +392,7 @@ export class ClusterObserver {
       this.#servers.delete(addr);
     }
     const former = recordElsewhere(replica.state, cluster);
+    this.#elsewhere = former;
     this.#outsider.watch(former === undefined || addrs.includes(former.to) ? undefined : former);
     for (const addr of addrs.filter((each) => !this.#servers.has(each))) {
       this.#servers.set(addr, {

@@ -266,7 +266,7 @@ export class Reconciler {
     // If the primary works again, the failover was a false alarm: renew its lease before any repairs.
     const isIdle = view.inProgress === undefined && view.request === null;
     if (isIdle && hasServingPrimary(view)) this.#options.leases.endTransfer(view.name);
-    if (await this.#options.handover.attempt(view)) return 0;
+    if (await this.#options.handover.attempt(view, this.#stopping.signal)) return 0;
     const action = plan(view);
     if (action.kind === "probeAgain") return this.#commitEvidence(view).then(() => TIMING.retryMs);
     if (action.kind === "wait") return this.#onIdle(view, action, pending);

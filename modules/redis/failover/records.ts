@@ -14,7 +14,7 @@ export function recordsOf(state: Pick<StateView, "failovers">, cluster: string):
   return records.slice(records.findLastIndex(({ isExpired }) => isExpired === true) + 1);
 }
 
-/** For a cluster without a primary: the last record of its servers in another cluster, as after a change of its name. */
+/** For a cluster without a primary: the last record of its servers in another cluster, as after a rename of nodes that agents declare. */
 export function recordElsewhere(
   state: Pick<StateView, "failovers" | "nodes">,
   cluster: string,

@@ -29,8 +29,6 @@ export type ClusterView = {
   readonly record: PrimaryRecord | undefined;
   /** The process that was the primary when the last record expired, or under the cluster's former name. */
   readonly expiredRunId?: string | undefined;
-  /** Before the first primary: the last record of these servers in a cluster that was removed, as by a rename. */
-  readonly inherited?: PrimaryRecord | undefined;
   /** Before the first primary: a server that is no node, but that the nodes had as their primary in another cluster. */
   readonly outsider?: { readonly addr: string; readonly cluster: string } | undefined;
   /** The coordinators may have been restored from a backup since `record` was last confirmed. */

@@ -15,6 +15,19 @@ export interface CoordinatorProber {
 
 type Probed = HostProbe & { readonly id: string };
 
+/** What each coordinator that responds finds when it connects to the cluster's servers. */
+export async function askCoordinators(
+  coordinators: CoordinatorProber,
+  cluster: string,
+  signal: AbortSignal,
+): Promise<readonly Probed[]> {
+  const asked = coordinators
+    .members()
+    .filter(({ state }) => state !== "missing")
+    .map(async ({ id }) => ({ ...(await coordinators.probe(id, cluster, signal)), id }));
+  return (await Promise.allSettled(asked)).flatMap((each) => (each.status === "fulfilled" ? each.value : []));
+}
+
 export async function checkCoordinators(
   cluster: string,
   { backups }: Pick<FailoverPolicy, "backups">,

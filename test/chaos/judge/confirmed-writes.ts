@@ -6,6 +6,7 @@ import { hasLostOffset, isUnattended, isUnidentified } from "./assumptions.js";
 import { countWrites } from "./finding.js";
 import type { Breach, Evidence } from "./finding.js";
 import { LIMITS } from "./limits.js";
+import { promotionMs } from "./reigns.js";
 import type { Reign } from "./reigns.js";
 import { lengthOf, periodsOf } from "./timeline.js";
 
@@ -73,15 +74,10 @@ function inUseAtEnd({ history, datasets }: Evidence): (id: number) => boolean {
 }
 
 /** How many of the writes a server offered at the promotion, or after a silence that was shorter than `down_after`. */
-function countAvailable(
-  evidence: Evidence,
-  holder: Host,
-  writes: readonly Write[],
-  { first }: Reign,
-): number {
+function countAvailable(evidence: Evidence, holder: Host, writes: readonly Write[], reign: Reign): number {
   const { timeline, datasets, history } = evidence;
   const { reactionMs } = LIMITS;
-  const promotedMs = first.endedMs;
+  const promotedMs = promotionMs(history, reign);
   const around = { fromMs: promotedMs - SETTINGS.downAfterMs, untilMs: promotedMs + SETTINGS.downAfterMs };
   const responsive = periodsOf(around, (atMs) => timeline.responds(holder, atMs)).filter(
     (period) => lengthOf(period) >= reactionMs,

@@ -22,6 +22,7 @@ export class Loss {
   readonly #settled: Write;
   readonly #recent: Write;
   readonly #withoutAgent: readonly Period[];
+  readonly #wasAlone: boolean;
 
   constructor(evidence: Evidence, write: Write) {
     const last = lastRightfulWrite(evidence, write);
@@ -31,6 +32,7 @@ export class Loss {
     this.#settled = writeBefore(evidence, last, LAG_MS);
     this.#recent = writeBefore(evidence, last, LIMITS.reactionMs);
     this.#withoutAgent = periodsWithoutAgent(evidence, last.host);
+    this.#wasAlone = wasAlone(evidence, last);
   }
 
   exceptionAt(atMs: number): Exception | null {
@@ -72,7 +74,7 @@ export class Loss {
     const { history, timeline, reigns } = this.#evidence;
     const host = this.#primary;
     const hasAgent = !this.#withoutAgent.some(({ fromMs, untilMs }) => fromMs <= atMs && atMs <= untilMs);
-    if (hasAgent || timeline.reachesMajority(host, "redis", atMs)) return false;
+    if ((hasAgent && !this.#wasAlone) || timeline.reachesMajority(host, "redis", atMs)) return false;
     // `min-replicas-to-write` stops it, unless a silent replica may be on its side.
     const replicas = timeline.servers.filter((each) => each !== host);
     if (history.setup.needsReplica && replicas.every((each) => this.#isVisible(each, atMs))) return false;
@@ -122,6 +124,25 @@ function periodsWithoutAgent({ timeline, history }: Evidence, host: Host): reado
         .filter(({ cause }) => ["crash", "stop", "stall"].includes(cause))
         .map((fault) => ({ fromMs: Math.max(fromMs, fault.fromMs), untilMs: untilMs + TICK_MS })),
   );
+}
+
+/**
+ * Whether the primary had no replica that could replace it. Its agent then lets it write without the coordinators, because
+ * it cannot tell its own partition from their failure. A replica counts from its sync until it exits or is long gone.
+ */
+function wasAlone({ timeline, datasets }: Evidence, last: Write): boolean {
+  const period = { fromMs: last.endedMs - LAG_MS - LIMITS.rejoinMs, untilMs: last.endedMs };
+  return timeline.servers.every((host) => {
+    const isStandby = (atMs: number): boolean =>
+      datasets.lastRead(host, atMs)?.source === last.host &&
+      timeline.connects(host, last.host, atMs) &&
+      timeline.reachesMajority(host, "redis", atMs);
+    const spell = periodsOf(period, isStandby).findLast((each) => lengthOf(each) >= LIMITS.rejoinMs);
+    return (
+      spell === undefined ||
+      timeline.exitOf(host, { fromMs: spell.untilMs, untilMs: last.endedMs }) !== undefined
+    );
+  });
 }
 
 /**

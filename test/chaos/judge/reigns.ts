@@ -67,3 +67,10 @@ function overlapOf(earlier: Reign, later: Reign): Period | null {
   const untilMs = Math.min(earlier.last.sentMs, later.last.endedMs);
   return { fromMs: Math.min(late.sentMs, untilMs), untilMs };
 }
+
+/** With `min-replicas-to-write`, a primary accepts its first write only when a replica has joined it. */
+export function promotionMs({ reads, setup }: History, { host, first }: Reign): number {
+  if (!setup.needsReplica) return first.endedMs;
+  const earlier = reads.filter((read) => read.host === host && read.endedMs <= first.endedMs);
+  return earlier[earlier.findLastIndex(({ isPrimary }) => isPrimary !== true) + 1]?.endedMs ?? first.endedMs;
+}

@@ -57,10 +57,14 @@ function sentinelServes({ stepsMs }: History, sentinel: History, atMs: number): 
 }
 
 /** Stands in for Sentinel, and demands more: it needs no time, no quorum and no data. */
-function couldServe({ timeline, history }: Evidence, atMs: number): boolean {
+function couldServe({ timeline, history, datasets }: Evidence, atMs: number): boolean {
   const running = timeline.servers.filter((host) => timeline.serves(host, atMs));
+  // A replica that is stuck in a sync from a lost host follows no other primary, whoever manages it.
+  const replicas = running.filter(
+    (host) => atMs - (datasets.lastRead(host, atMs)?.endedMs ?? 0) <= reactionMs,
+  );
   const hasReplica = (host: Host): boolean =>
-    running.some((other) => other !== host && timeline.connects(host, other, atMs));
+    replicas.some((other) => other !== host && timeline.connects(host, other, atMs));
   if (!history.setup.needsReplica) return running.length > 0;
   // With `min-replicas-to-write`, a forced full sync stops Sentinel's primary too.
   const recent = timeline.during({ fromMs: atMs - reactionMs, untilMs: atMs });

@@ -56,7 +56,7 @@ export class RealClient implements LabClient {
 
   async role(): Promise<Role> {
     const [role, ip, , link] = await this.#redis.role();
-    if (role === "master") return { source: null, link: "down" };
+    if (role === "master") return { source: null, link: "down", isPrimary: true };
     return { source: this.#options.hostAt(String(ip)), link: LINKS[String(link)] ?? "down" };
   }
 

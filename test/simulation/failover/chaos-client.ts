@@ -42,7 +42,13 @@ export class SimulatedClient implements LabClient {
 
   role(): Promise<Role> {
     const redis = this.#redis;
-    return this.#request((reply) => reply({ source: this.#hostAt(redis.primary), link: LINKS[redis.link] }));
+    return this.#request((reply) =>
+      reply({
+        source: this.#hostAt(redis.primary),
+        link: LINKS[redis.link],
+        isPrimary: redis.primary === null,
+      }),
+    );
   }
 
   list(from: number): Promise<readonly number[]> {

@@ -17,8 +17,12 @@ export function simulatedProber(
   { network, servers, member, coordinatorOf }: Options,
   caller: SimulatedProcess,
 ): CoordinatorProber {
+  const isCaller = (id: string): boolean => coordinatorOf(id).member.process.host === caller.host;
   return {
-    members: () => member.memberIds.map((id) => ({ id, state: "answers" })),
+    members: () =>
+      member.memberIds
+        .toSorted((left, right) => Number(isCaller(right)) - Number(isCaller(left)))
+        .map((id) => ({ id, state: "answers" })),
     probe: async (id) => {
       const { process } = coordinatorOf(id).member;
       const reaches = (redis: SimulatedRedis): boolean =>
@@ -27,10 +31,13 @@ export function simulatedProber(
       await new Promise<void>((resolve) => caller.after(failed.length > 0 ? TIMEOUT_MS : 5, resolve));
       if (!process.isRunning || !network.connects(caller.host, process.host))
         throw new Error(`${id} did not respond`);
-      const unreachable = failed.filter(([, redis]) => !reaches(redis));
       return {
         backupError: "",
-        servers: unreachable.map(([addr]) => ({ addr, runId: "", failure: "unreachable", error: "" })),
+        servers: [...servers].map(([addr, redis]) => {
+          const isUnreachable = !reaches(redis) && failed.some(([each]) => each === addr);
+          const failure = isUnreachable ? "unreachable" : redis.process.isRunning ? "" : "connection";
+          return { addr, runId: "", failure, error: "" };
+        }),
       };
     },
   };

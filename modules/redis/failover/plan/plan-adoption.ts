@@ -3,18 +3,16 @@ import { BY_ADOPTION, BY_INITIAL_PRIMARY } from "../../../../common/model/redis/
 import { compareData } from "../../safety/datasets.js";
 import type { Dataset } from "../../safety/datasets.js";
 import { chooseFirstPrimary, incompleteView, missingServers } from "./bootstrap.js";
-import { planCommit, planRecord } from "./plan-promotion.js";
+import { planRecord } from "./plan-promotion.js";
 import { isServing, mayBeSlow } from "./primary-health.js";
 import { waitForOperator } from "../reports/problems.js";
 import { datasetOf } from "./succession.js";
 import { isLive, serverAt, wait } from "../view.js";
-import type { FailoverAction, ClusterView, LiveServer, PrimaryChoice, ServerView } from "../view.js";
+import type { FailoverAction, ClusterView, LiveServer, ServerView } from "../view.js";
 
 export function planBootstrap(view: ClusterView): FailoverAction {
   if (view.servers.length === 0) return wait("settled");
   if (view.servers.some((server) => mayBeSlow(view, server))) return { kind: "probeAgain" };
-  const inherited = inheritedChoice(view);
-  if (inherited !== null) return planCommit(view, inherited, null);
   const inServiceFirst = view.servers.toSorted(
     (left, right) => Number(left.isOutOfService) - Number(right.isOutOfService),
   );
@@ -45,30 +43,6 @@ export function planBootstrap(view: ClusterView): FailoverAction {
   const { problem, retryAtMs = 0 } = serverAt(view, choice.addr)?.attempts ?? {};
   if (view.nowMs < retryAtMs) return wait("backingOff", problem);
   return planRecord(view, { addr: choice.addr, by: BY_INITIAL_PRIMARY, reason: choice.reason });
-}
-
-/**
- * A cluster that was renamed during an outage takes over the record of its former name, and then recovers by the usual
- * rules. An offset must show that the record is about these datasets, and no server may have another primary.
- */
-function inheritedChoice(view: ClusterView): PrimaryChoice | null {
-  const { inherited, servers } = view;
-  const evidence = inherited?.replication;
-  if (inherited === undefined || evidence === undefined) return null;
-  const live = servers.filter(isLive);
-  const isComplete = [inherited.to, ...Object.keys(evidence.replicas)].every(
-    (addr) => serverAt(view, addr) !== undefined,
-  );
-  const isWaiting = live.every(({ status }) => status.role === "fenced" || status.source === inherited.to);
-  const isCurrent = live.some(
-    ({ status }) => status.replicationId === evidence.history[0]?.id && status.keys > 0,
-  );
-  if (!isComplete || !isWaiting || !isCurrent) return null;
-  return {
-    addr: inherited.to,
-    by: BY_ADOPTION,
-    reason: `it was the primary of cluster ${inherited.cluster}`,
-  };
 }
 
 /** Adopts another primary if the live topology contradicts the record. Null if the record is correct. */

@@ -64,11 +64,7 @@ export function planRecord(view: ClusterView, choice: PrimaryChoice): FailoverAc
 }
 
 /** Commits the intent first. The servers are probed again before the promotion, because a commit can take long. */
-export function planCommit(
-  view: ClusterView,
-  choice: PrimaryChoice,
-  clearance: Clearance | null,
-): FailoverAction {
+function planCommit(view: ClusterView, choice: PrimaryChoice, clearance: Clearance | null): FailoverAction {
   if (view.inProgress === undefined)
     return { kind: "begin", choice, attach: firstReplicas(view, choice.addr) };
   const status = serverAt(view, choice.addr)?.status ?? null;
@@ -87,9 +83,9 @@ export function planCommit(
  * failsafe then protects the primary, however long the coordinators take to record it.
  */
 function firstReplicas(view: ClusterView, target: string): readonly string[] {
-  const { mode, record, inherited, servers } = view;
+  const { mode, record, servers } = view;
   const role = serverAt(view, target)?.status?.role ?? "primary";
-  if (mode !== "auto" || record !== undefined || role === "primary" || inherited?.to === target) return [];
+  if (mode !== "auto" || record !== undefined || role === "primary") return [];
   return servers
     .filter((server) => server.addr !== target && isBlank(server, servers))
     .map(({ addr }) => addr);

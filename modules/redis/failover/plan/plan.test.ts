@@ -974,23 +974,6 @@ test("a fenced server with data is not the first primary while the view may be i
     );
 });
 
-test("a cluster that is renamed during an outage records its former primary, if nothing has replaced that", () => {
-  const inherited = { ...aView([]).record, cluster: "old", replication: someEvidence() };
-  const renamed = { primary: undefined, record: undefined, evidence: undefined, inherited };
-  const [old, second, third] = [fenced("a:1", FROM_AOF), fenced("b:1", {}), fenced("c:1", {})];
-  const inProgress = { ...failoverTo("a:1"), by: BY_ADOPTION };
-  const elsewhere = aServer("c:1", { source: "x:1", isLinkUp: true, replicationId: "x" });
-
-  assert.equal(planned([old, second, third], renamed), "begin a:1");
-  assert.equal(
-    plan(aView([old, second, third], { ...renamed, inProgress })).clearance,
-    null,
-    "it stays fenced",
-  );
-  for (const others of [[second], [second, elsewhere], [fenced("b:1", FROM_AOF), fenced("c:1", FROM_AOF)]])
-    assert.match(planned([old, ...others], renamed), /^wait: Cannot choose/);
-});
-
 test("a later leader replaces a primary that an earlier one saw close its connections, even by an unwatched replica", () => {
   const primary = aServer("a:1", null, { agent: anAgent({ runId: "run", state: "unable", reportedMs: 0 }) });
   const after = (isClosed) =>

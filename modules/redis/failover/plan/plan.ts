@@ -8,7 +8,7 @@ import { planRecovery } from "./plan-recovery.js";
 import { handoverDueMs, planRelief } from "./plan-relief.js";
 import { planRepairs } from "./plan-repairs.js";
 import { planRequest } from "./plan-request.js";
-import { hasOverdueScript, isServing } from "./primary-health.js";
+import { hasOverdueScript, isServing, mayBeSlow } from "./primary-health.js";
 import { fencedWhilePaused } from "../reports/problems.js";
 import { isLive, serverAt, wait } from "../view.js";
 import type { FailoverAction, ClusterView, LiveServer } from "../view.js";
@@ -17,6 +17,9 @@ export function plan(view: ClusterView): FailoverAction {
   const action = desiredAction(view);
   const { inProgress } = view;
   if (inProgress === undefined || isStepTowards(action, inProgress.to)) return action;
+  const target = serverAt(view, inProgress.to);
+  if (action.kind === "wait" && target !== undefined && mayBeSlow(view, target))
+    return { kind: "probeAgain" };
   const problem =
     action.kind === "refuse" ? action.problem : action.kind === "wait" ? action.problems[0] : undefined;
   return { kind: "abort", note: problem?.message ?? "the servers changed before it could be completed" };

@@ -4,6 +4,7 @@
  */
 import type { Clock } from "../../../../common/async/clock.js";
 import { TIMING } from "../../../../common/model/redis/failover-timing.js";
+import { askCoordinators } from "../../readiness/coordinator-checks.js";
 import type { CoordinatorProber } from "../../readiness/coordinator-checks.js";
 import { isFreshAt } from "../leases/agent-reports.js";
 import type { ReplicationEvidence } from "../../../../coordinator/state/failover/model.js";
@@ -21,9 +22,9 @@ type Suspicion = {
   readonly addr: string;
   readonly sinceMs: number;
   nextRoundMs: number;
-  /** When the last round began in which the majority did not fail. Rounds overlap, so an earlier one may end later. */
+  /** When the last round began in which most coordinators could connect. Rounds overlap, so an earlier one may end later. */
   clearedMs: number;
-  /** The period in which a majority of the coordinators could not connect. */
+  /** The period in which half of the coordinators could not connect. */
   isolation?: ServerView["isolation"];
 };
 
@@ -49,8 +50,7 @@ export class IsolationWatch {
   ): ServerView {
     const { addr } = primary;
     const nowMs = this.#options.clock.monotonicMs();
-    const hasSuccessor = servers.some((each) => each.addr !== addr && each.status?.isLoading === false);
-    if (!hasSuccessor || nowMs - seenMs < TIMING.secondMs || !worksAlone(primary, evidence, nowMs)) {
+    if (servers.length < 2 || nowMs - seenMs < TIMING.secondMs || !worksAlone(primary, evidence, nowMs)) {
       this.#suspicion = null;
       return primary;
     }
@@ -62,36 +62,37 @@ export class IsolationWatch {
         nextRoundMs: nowMs + TIMING.heartbeatMs,
         clearedMs: -Infinity,
       };
-    if (nowMs >= this.#suspicion.nextRoundMs)
+    if (nowMs >= this.#suspicion.nextRoundMs) {
+      const hasSuccessor = servers.some((each) => each.addr !== addr && each.status?.isLoading === false);
+      this.#suspicion.nextRoundMs = nowMs + (hasSuccessor ? TIMING.pollMs : TIMING.absentMs);
       void this.#runRound(this.#suspicion, nowMs, Math.max(seenMs, nowMs - TIMING.secondMs));
-    const { isolation } = this.#suspicion;
+    }
+    const { isolation, clearedMs } = this.#suspicion;
     if (isolation === undefined) return primary;
+    // The isolation may be older than this leader. Replicas are not at fault for the time since.
+    const usableMs = Math.max(seenMs, clearedMs);
     return {
       ...primary,
       isolation,
       status: null,
       failure: { kind: "silent", message: "only its own host can connect to it" },
-      writableMs: Math.min(primary.writableMs ?? Infinity, isolation.sinceMs),
+      writableMs: Math.min(
+        primary.writableMs ?? Infinity,
+        Number.isFinite(usableMs) ? usableMs : isolation.sinceMs,
+      ),
     };
   }
 
   /** @param onsetMs When the isolation began, if this round is the first to find it. */
   async #runRound(suspicion: Suspicion, startedMs: number, onsetMs: number): Promise<void> {
     const { cluster, coordinators, clock, signal, onChange } = this.#options;
-    suspicion.nextRoundMs = startedMs + TIMING.pollMs;
-    const members = coordinators.members();
-    const failures = await Promise.all(
-      members
-        .filter(({ state }) => state !== "missing")
-        .map(({ id }) =>
-          coordinators.probe(id, cluster, signal).then(
-            ({ servers }) => servers.find(({ addr }) => addr === suspicion.addr)?.failure,
-            () => undefined,
-          ),
-        ),
-    );
+    const responses = await askCoordinators(coordinators, cluster, signal);
     if (startedMs < suspicion.clearedMs) return;
-    if (failures.filter((failure) => failure === "unreachable").length > members.length / 2) {
+    const failures = responses.filter(({ servers }) =>
+      servers.some(({ addr, failure }) => addr === suspicion.addr && failure === "unreachable"),
+    );
+    // A tie counts, because one of those that can connect is usually on the primary's own host.
+    if (failures.length > 0 && 2 * failures.length >= responses.length) {
       suspicion.isolation = {
         sinceMs: suspicion.isolation?.sinceMs ?? onsetMs,
         untilMs: clock.monotonicMs(),
