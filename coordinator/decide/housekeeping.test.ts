@@ -39,9 +39,12 @@ function commands(
 ): readonly Command[] {
   const agents = new Map(record === null ? [] : [[record.id, record]]);
   const featureLevel = { level: FEATURE_LEVEL, version: "1" };
-  return agentChores({ agents, joinedAgents: new Map(), featureLevel }, seen, () => 0, awayMs).map(
-    ({ command }) => command,
-  );
+  return agentChores(
+    { agents, nodes: new Map([["cache/h1:6379", {}]]), joinedAgents: new Map(), featureLevel },
+    seen,
+    () => 0,
+    awayMs,
+  ).map(({ command }) => command);
 }
 
 function chores(...args: Parameters<typeof commands>): readonly string[] {
@@ -74,6 +77,11 @@ test("the log records the nodes that an agent fences, and whether it exited or m
   assert.deepEqual(chores(RECORD, [guarding]), ["agentFound"]);
   assert.deepEqual(chores({ ...RECORD, guards: guarding.guards }, [guarding]), []);
   assert.deepEqual(chores({ ...RECORD, guards: guarding.guards }, [SEEN]), [], "it is about to tell");
+  assert.deepEqual(
+    chores({ ...RECORD, guards: guarding.guards }, [{ ...SEEN, guards: ["old/h1:6379"] }]),
+    [],
+    "renamed",
+  );
   assert.deepEqual(lost([{ ...away, hasGoneSilent: true }]), command);
   assert.deepEqual(lost([]), command);
   assert.deepEqual(lost([{ ...away, hasGoneSilent: false }]), { ...command, hasEnded: true });

@@ -31,13 +31,15 @@ export const AGENT_RETENTION_MS = 86_400_000;
 
 /** Records agents that connected, changed or stayed disconnected. `disconnectedAtMs` uses the clock of `nowMs`. */
 export function agentChores(
-  state: Pick<StateView, "agents" | "joinedAgents" | "featureLevel">,
+  state: Pick<StateView, "agents" | "joinedAgents" | "featureLevel" | "nodes">,
   sessions: readonly AgentSessionInfo[],
   disconnectedAtMs: (agentId: string) => number,
   nowMs: number,
 ): readonly Chore[] {
   const storesFencing = allows(state, "storedFencing");
   const found = sessions
+    // A report that predates a rename must not undo it.
+    .map((agent) => (agent.guards?.some((key) => !state.nodes.has(key)) ? { ...agent, guards: null } : agent))
     .filter((agent) => agent.isConnected && !isRecorded(state, agent))
     .map((each): Chore => {
       const { id, bootId, host, zone, labels, version, proxies, networkIdentity, commands = [] } = each;

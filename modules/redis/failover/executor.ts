@@ -16,6 +16,7 @@ import type {
   ReplicationEvidence,
 } from "../../../coordinator/state/failover/model.js";
 import type { Requester } from "../../../coordinator/state/requests.js";
+import type { CoordinatorProber } from "../readiness/coordinator-checks.js";
 import { replicaShortfall } from "./plan/candidates.js";
 import type { ClusterBackups } from "./datasets/cluster-backups.js";
 import type { Comparisons } from "./datasets/comparisons.js";
@@ -33,7 +34,7 @@ import { hasProcessExited, hasRestarted } from "./plan/primary-health.js";
 import { failedAttempt } from "./reports/problems.js";
 import { withRoleChange } from "./role-changes.js";
 import { inheritedRoster } from "./leases/roster-tracker.js";
-import { requireNoSentinels, switchOver } from "./switchover/switchover.js";
+import { requireAccess, requireNoSentinels, switchOver } from "./switchover/switchover.js";
 import { anyServerAt, isLive, serverAt } from "./view.js";
 import type { FailoverAction, PrimaryChoice, ClusterView, LiveServer, FailoverProblem } from "./view.js";
 import { hasBeenPrimary } from "./records.js";
@@ -49,6 +50,7 @@ export type ExecutorOptions = {
   readonly backups: ClusterBackups;
   readonly comparisons: Comparisons;
   readonly losses: LossReporter;
+  readonly coordinators: CoordinatorProber;
   /** Runs the health checks of these nodes now. */
   readonly checkNow: (nodes: readonly NodeRef[]) => void;
   readonly signal: AbortSignal;
@@ -244,6 +246,7 @@ export class Executor {
     const { leases, observer, journal, clock, replica, log } = this.#options;
     const to = clearance.target;
     if (from === view.policy.externalPrimary) await requireNoSentinels(observer.driverOf(from));
+    await requireAccess(view, to, this.#options);
     const record = await this.#begin(view, from, choice, caller);
     let isDemoted = false;
     const pauseMs = await switchOver(observer.driverOf(from), observer.driverOf(to), {

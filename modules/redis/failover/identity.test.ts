@@ -16,7 +16,18 @@ test("a server is trusted only if its agent reports it, or if it is known while 
     ["committed", unheard, {}, true],
     ["in sync while the agent is stopped", stopped, { runId: "new", isLinkUp: true }, true],
     ["fenced for long while the agent is stopped", stopped, { runId: "new", role: "fenced" }, true],
-    ["fenced just now", stopped, { runId: "new", role: "fenced", uptimeMs: 2_000 }, false],
+    [
+      "fenced just now, and no agent will report it",
+      stopped,
+      { runId: "new", role: "fenced", uptimeMs: 2_000 },
+      true,
+    ],
+    [
+      "fenced just now, and its agent may still report",
+      unheard,
+      { runId: "new", role: "fenced", uptimeMs: 2_000 },
+      false,
+    ],
     [
       "fenced, and not the agent's server",
       anAgent({ runId: "run" }),

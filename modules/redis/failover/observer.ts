@@ -412,6 +412,7 @@ export class ClusterObserver {
     const driver = new RedisDriver({
       ...this.#driverOptions(addr),
       routes: () => this.#routes(),
+      onLoss: onChange,
       leader: {
         token: () => {
           const term = actingTerm?.() ?? null;

@@ -39,7 +39,7 @@ export type ReconcilerOptions = Omit<
   "observer" | "journal" | "backups" | "comparisons" | "losses" | "signal"
 > &
   Pick<ClusterBackupsOptions, "saveDataset"> &
-  Pick<ObserverOptions, "cluster" | "connect" | "coordinators"> &
+  Pick<ObserverOptions, "cluster" | "connect"> &
   Pick<ObservationOptions, "listenToSentinels"> & {
     readonly handover: LeaderHandover;
     readonly pacer: CyclePacer;

@@ -60,9 +60,11 @@ export class RedisFleet {
         const request = stream.codec.decode(value);
         const nodes = request.nodes.filter(({ node }) => this.localAgentOf(node) === id);
         const fenceable = nodes.filter(({ state }) => state !== "unable");
-        facts.guards = fenceable.flatMap(({ node, isObserved }) =>
-          isObserved === true ? [] : nodeKey(node),
-        );
+        // A request that predates the agent's assignment, as after a rename, does not show what it fences.
+        if (nodes.length === request.nodes.length)
+          facts.guards = fenceable.flatMap(({ node, isObserved }) =>
+            isObserved === true ? [] : nodeKey(node),
+          );
         facts.guardedRunIds = fenceable.flatMap(({ runId }) => runId || []);
         this.#requestedMs.set(process, atMs);
         for (const listener of listeners) listener.onLeaseRequest?.(id, { ...request, nodes });

@@ -89,7 +89,7 @@ function writerStateOf(view: ClusterView, server: ServerView): Writer["state"] |
 
 function witnessOf(server: LiveServer, target: ServerView | undefined): Witness {
   const { addr, status, detachedSinceMs, queriedMs } = server;
-  const canFollowTarget = isLive(target) && holdsAllOf(target.status, status);
+  const canFollowTarget = isLive(target) && (status.keys === 0 || holdsAllOf(target.status, status));
   return {
     addr,
     detachedSinceMs,

@@ -38,11 +38,12 @@ export class Loss {
   exceptionAt(atMs: number): Exception | null {
     const { waiting } = this;
     if (!this.#evidence.timeline.hasMajority(atMs)) return "no-majority";
-    if (this.#mayStillWrite(atMs)) return "unfenced-primary";
+    if (!this.#hasAgent(atMs) && this.#mayStillWrite(atMs)) return "unfenced-primary";
     const holders = this.#holders(this.#settled, atMs);
     if (holders.length === 0) return "no-data";
     const isUnproven = holders.every((host) => waiting.isUnprovable(host, atMs));
-    return isUnproven || waiting.awaited(atMs).length > 0 || waiting.hasStrayWrites(atMs) ? "no-proof" : null;
+    if (isUnproven || waiting.awaited(atMs).length > 0 || waiting.hasStrayWrites(atMs)) return "no-proof";
+    return this.#wasAlone && this.#mayStillWrite(atMs) ? "unfenced-primary" : null;
   }
 
   /** Whether the old primary still has its memory, or no replica is missing and one server provably has the last writes. */
@@ -69,12 +70,15 @@ export class Loss {
     });
   }
 
-  /** The old primary is silent, nothing would stop it, and the coordinators had no chance to see it stop. */
+  #hasAgent(atMs: number): boolean {
+    return !this.#withoutAgent.some(({ fromMs, untilMs }) => fromMs <= atMs && atMs <= untilMs);
+  }
+
+  /** The old primary is silent, its settings would not stop it, and the coordinators had no chance to see it stop. */
   #mayStillWrite(atMs: number): boolean {
     const { history, timeline, reigns } = this.#evidence;
     const host = this.#primary;
-    const hasAgent = !this.#withoutAgent.some(({ fromMs, untilMs }) => fromMs <= atMs && atMs <= untilMs);
-    if ((hasAgent && !this.#wasAlone) || timeline.reachesMajority(host, "redis", atMs)) return false;
+    if (timeline.reachesMajority(host, "redis", atMs)) return false;
     // `min-replicas-to-write` stops it, unless a silent replica may be on its side.
     const replicas = timeline.servers.filter((each) => each !== host);
     if (history.setup.needsReplica && replicas.every((each) => this.#isVisible(each, atMs))) return false;

@@ -8,6 +8,7 @@ import type { Breach, Evidence } from "./finding.js";
 import { LIMITS } from "./limits.js";
 import { outagesOf } from "./reigns.js";
 import { lengthOf, ticks } from "./timeline.js";
+import { isReachable } from "./waiting.js";
 
 export function judgeHonestStatus(evidence: Evidence): readonly Breach[] {
   return [...judgeNoProblems(evidence), ...judgeAwaitedServers(evidence)];
@@ -29,7 +30,7 @@ function judgeNoProblems({ history }: Evidence): readonly Breach[] {
 
 /** With `wait_replicas`. A report that a server is down is not enough: it does not say that the failover depends on it. */
 function judgeAwaitedServers(evidence: Evidence): readonly Breach[] {
-  const { history, timeline } = evidence;
+  const { history, timeline, datasets } = evidence;
   return outagesOf(history)
     .filter((outage) => lengthOf(outage) > LIMITS.writableWithinMs)
     .flatMap((outage) => {
@@ -42,6 +43,10 @@ function judgeAwaitedServers(evidence: Evidence): readonly Breach[] {
         if (problems.length === 0 || !timeline.hasAllCoordinators(sentMs)) return false;
         const isWaiting = (atMs: number): boolean =>
           waiting.awaited(atMs).length > 0 &&
+          // `min-replicas-to-write` can prolong an outage after the failover.
+          !timeline.servers.some(
+            (host) => isReachable(evidence, host, atMs) && datasets.lastRead(host, atMs)?.isPrimary,
+          ) &&
           timeline.servers.some(
             (host) =>
               timeline.reachesMajority(host, "redis", atMs) &&

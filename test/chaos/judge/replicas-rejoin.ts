@@ -18,6 +18,10 @@ export function judgeReplicasRejoin({ history, timeline, reigns }: Evidence): re
     .filter(
       (host) =>
         host !== primary &&
+        // Redis hangs for `repl-timeout` if its primary's host is lost during a diskless load.
+        history.reads.some(
+          (read) => read.host === host && Math.abs(read.endedMs - period.fromMs) <= LIMITS.reactionMs,
+        ) &&
         !history.reads.some(
           (read) => read.host === host && read.link === "up" && read.endedMs >= period.fromMs,
         ) &&

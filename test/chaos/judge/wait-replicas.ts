@@ -125,7 +125,17 @@ function lossOf(evidence: Evidence, write: Write, heir: Heir): readonly Loss[] {
  */
 function ownLossMs(evidence: Evidence, copy: Copy, { id }: Write): number {
   const { history, timeline, datasets } = evidence;
-  if (copy.missedMs === Infinity) return Infinity;
+  if (copy.missedMs === Infinity) {
+    // No read shows what a server has kept that never returns.
+    const sinceMs = datasets.readsOf(copy.host).at(-1)?.sentMs ?? 0;
+    const exit = timeline
+      .downtimes(copy.host, { fromMs: history.endMs, untilMs: Infinity })
+      .find(
+        ({ cause, fromMs }) =>
+          (cause === "remove" || history.setup.persistence === "none") && fromMs >= sinceMs,
+      );
+    return exit?.fromMs ?? Infinity;
+  }
   const exitMs = timeline.exitOf(copy.host, { fromMs: copy.lastSeenMs, untilMs: copy.missedMs });
   if (history.setup.disklessLoad !== "flush-before-load") return exitMs ?? Infinity;
   const flush = history.reads.find(

@@ -108,8 +108,8 @@ export class SimulatedCoordinator {
         const host = agent === undefined ? { coordinator: member.id } : { coordinator: "", agent: agent.id };
         return { ...host, path: `${node.addr}.rdb`, bytes };
       },
-      connect: (addr) =>
-        new SimulatedRedisConnection(network, process, () => servers.get(addr) as SimulatedRedis),
+      connect: (addr, onLoss) =>
+        new SimulatedRedisConnection(network, process, () => servers.get(addr) as SimulatedRedis, onLoss),
       fleet: {
         lease: (agentId, response) => {
           const stream = this.#streams.get(agentId);

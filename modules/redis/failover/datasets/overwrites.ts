@@ -23,8 +23,17 @@ export function needsBackup(view: ClusterView, server: LiveServer): boolean {
 
 /** Whether the server's present dataset has a backup, or this leader has allowed the current primary to overwrite it. */
 export function mayOverwrite(view: ClusterView, { status, attempts }: LiveServer): boolean {
-  const saved = [attempts.savedDataset, ...(view.record?.backups ?? []).map((backup) => backup.datasetId)];
-  return saved.includes(datasetId(status)) || attempts.allowedOverwrite === overwriteId(view, status);
+  const id = datasetId(status);
+  // Replicas at one offset need only one backup between them.
+  const isSaved = view.record?.backups?.some(
+    ({ datasetId: saved, keys }) =>
+      saved === id || (saved?.endsWith(id.slice(id.indexOf("/"))) === true && keys === status.keys),
+  );
+  return (
+    isSaved === true ||
+    attempts.savedDataset === id ||
+    attempts.allowedOverwrite === overwriteId(view, status)
+  );
 }
 
 /** Names a dataset together with the primary that may overwrite it. The next primary may lack writes that this one has. */

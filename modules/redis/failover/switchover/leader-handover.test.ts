@@ -1,11 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 
 import { silentLogger } from "../../../../common/logging/logger.js";
 import { NOW_MS, aServer, aView, anAgent } from "../../../../test/support/failover-views.js";
 import { LeaderHandover } from "./leader-handover.js";
 
-function leader({ isFailing = false } = {}) {
+const BOTH = ["a:1", "b:1"];
+
+/** c1 is the leader, and cannot reach "b:1". */
+function leader(reached: Record<string, string[]>, { isFailing = false } = {}) {
   const successors: (string | null)[] = [];
   const handover = new LeaderHandover(
     {
@@ -15,50 +19,50 @@ function leader({ isFailing = false } = {}) {
       },
     },
     silentLogger,
+    {
+      members: () => ["c1", "c2", "c3"].map((id) => ({ id, state: "answers" })),
+      probe: async (id) => ({
+        servers: BOTH.map((addr) => ({ addr, failure: reached[id]?.includes(addr) ? "" : "unreachable" })),
+      }),
+    },
   );
-  /** The leader cannot reach "b:1", whose agent is like this. */
-  const attempt = (agent: object, { afterMs = 0, isServing = true } = {}) => {
+  const cycle = async (agent: object | null, { afterMs = 0, isServing = true } = {}) => {
     const nowMs = NOW_MS + afterMs;
-    const unseen = aServer("b:1", null, { agent: anAgent({ reportedMs: nowMs, ...agent }) });
-    return handover.attempt(
-      aView([aServer("a:1", isServing ? { role: "primary" } : null), unseen], { nowMs }),
-    );
+    const unseen = aServer("b:1", null, { agent: agent && anAgent({ reportedMs: nowMs, ...agent }) });
+    const view = aView([aServer("a:1", isServing ? { role: "primary" } : null), unseen], { nowMs });
+    const hasTried = await handover.attempt(view, new AbortController().signal);
+    await setImmediate();
+    return hasTried;
   };
-  return { successors, attempt };
+  return { successors, cycle };
 }
 
-test("the leadership moves only to a coordinator that hears from the agent of a working server", async () => {
-  const { successors, attempt } = leader();
-  const stopped = { activity: "stopped", silentMs: 5_000, isProcessVisible: true };
+test("the leadership moves only to a coordinator that reaches more servers", async () => {
+  const relayed = { relayedBy: "c2" };
+  for (const [why, agent, reached, expected] of [
+    ["relayed", relayed, { c2: BOTH }, ["c2"]],
+    ["relayed by one that cannot connect", relayed, { c2: ["a:1"], c3: BOTH }, ["c3"]],
+    ["no agent", null, { c3: BOTH }, ["c3"]],
+    ["only its reports get out", relayed, { c2: ["a:1"], c3: ["a:1"] }, []],
+    ["the other would miss the primary", relayed, { c2: ["b:1"] }, []],
+    ["its agent reaches the leader", {}, { c2: BOTH }, []],
+  ]) {
+    const { successors, cycle } = leader(reached);
 
-  for (const agent of [
-    {},
-    { relayedBy: "c2", reportedMs: 0 },
-    { relayedBy: "c2", liveness: stopped },
-    { relayedBy: "c3" },
-  ])
-    await attempt(agent);
+    for (const afterMs of [0, 500, 1_000]) await cycle(agent, { afterMs });
 
-  assert.deepEqual(successors, ["c3"]);
-});
-
-test("a coordinator hands over once a minute while the cluster has a primary", async () => {
-  const { attempt } = leader();
-  const attempts = [];
-
-  for (const afterMs of [0, 5_000, 66_000]) attempts.push(await attempt({ relayedBy: "c2" }, { afterMs }));
-
-  assert.deepEqual(attempts, [true, false, true]);
+    assert.deepEqual(successors, expected, why);
+  }
 });
 
 for (const isFailing of [false, true])
-  test(`without a primary, a handover that ${isFailing ? "fails" : "does not last"} is repeated soon, but not for long`, async () => {
-    const { attempt } = leader({ isFailing });
+  test(`without a primary, a handover that ${isFailing ? "fails" : "does not last"} precedes any promotion, and is repeated soon, but not for long`, async () => {
+    const { cycle } = leader({ c2: ["b:1"] }, { isFailing });
     const attemptsMs = [];
-    await attempt({ relayedBy: "c2" });
+    await cycle({ relayedBy: "c2" });
 
     for (let afterMs = 100; afterMs < 50_000; afterMs += 100)
-      if (await attempt({ relayedBy: "c2" }, { afterMs, isServing: false })) attemptsMs.push(afterMs);
+      if (await cycle({ relayedBy: "c2" }, { afterMs, isServing: false })) attemptsMs.push(afterMs);
 
     assert.equal(attemptsMs[0], 100);
     assert.ok(attemptsMs.length > 1 && attemptsMs.at(-1) < 10_000, attemptsMs.join());

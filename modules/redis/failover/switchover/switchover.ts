@@ -5,6 +5,9 @@ import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import { isForbidden } from "../../client/driver.js";
 import type { RedisDriver } from "../../client/driver.js";
 import { STOP_SENTINELS_HINT, failoverConflict } from "../reports/problems.js";
+import { andList } from "../../../../common/text/name-list.js";
+import type { CoordinatorProber } from "../../readiness/coordinator-checks.js";
+import type { ClusterView } from "../view.js";
 
 export type SwitchoverOptions = {
   readonly clock: Clock;
@@ -99,4 +102,37 @@ async function catchUp(from: RedisDriver, to: RedisDriver, clock: Clock): Promis
     }
     await clock.sleep(TIMING.spinMs);
   }
+}
+
+/**
+ * A replica works behind a blocked port, and a leader on its host cannot tell. With a silent server, the other
+ * coordinators would need too long to respond. @throws ClusterduckError CONFLICT if none of them can connect.
+ */
+export async function requireAccess(
+  { name, servers }: ClusterView,
+  target: string,
+  { coordinators, signal }: { readonly coordinators: CoordinatorProber; readonly signal: AbortSignal },
+): Promise<void> {
+  if (servers.some(({ failure }) => failure?.kind === "silent")) return;
+  const others = coordinators
+    .members()
+    .slice(1)
+    .filter(({ state }) => state !== "missing");
+  const blocked: string[] = [];
+  const asked = others.map(async ({ id }) => {
+    const probe = await coordinators.probe(id, name, signal);
+    if (!probe.servers.some(({ addr, failure }) => addr === target && failure === "unreachable")) return;
+    blocked.push(id);
+    throw new Error("unreachable");
+  });
+  await Promise.any(asked).catch(() => {
+    if (blocked.length > 0)
+      throw new ClusterduckError(
+        "CONFLICT",
+        `${target} would be unreachable as the primary: ${andList(blocked)} cannot connect to it`,
+        {
+          hint: "Check the firewall and the `bind` setting of that server",
+        },
+      );
+  });
 }

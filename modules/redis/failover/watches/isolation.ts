@@ -86,7 +86,7 @@ export class IsolationWatch {
   /** @param onsetMs When the isolation began, if this round is the first to find it. */
   async #runRound(suspicion: Suspicion, startedMs: number, onsetMs: number): Promise<void> {
     const { cluster, coordinators, clock, signal, onChange } = this.#options;
-    const responses = await askCoordinators(coordinators, cluster, signal);
+    const responses = await askCoordinators(coordinators, coordinators.members(), cluster, signal);
     if (startedMs < suspicion.clearedMs) return;
     const failures = responses.filter(({ servers }) =>
       servers.some(({ addr, failure }) => addr === suspicion.addr && failure === "unreachable"),
