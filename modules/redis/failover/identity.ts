@@ -30,9 +30,11 @@ export function identityFailure(
     [confirmedRunId, lastRunId].includes(status.runId) ||
     (status.isLinkUp && status.replicationId === evidence?.history[0]?.id);
   const hasOtherServer = isReporting && agent.state !== "unable" && agent.runId !== "";
-  // Where addresses do not move between pods, a server that still waits for a role is not another application's.
+  // Where addresses do not move between pods, a server that still waits for a role or for a node is not another application's.
   const hadChance = agent.state === "unable" || status.uptimeMs >= TIMING.restartMs;
-  const isUnclaimed = status.role === "fenced" && hadChance && policy.connectBy !== "ip";
+  const isWaiting =
+    status.role === "fenced" || (!status.isLinkUp && [record?.to, record?.replaced].includes(status.source));
+  const isUnclaimed = isWaiting && hadChance && policy.connectBy !== "ip";
   return (isKnown || isUnclaimed) && !hasOtherServer ? null : UNIDENTIFIED;
 }
 

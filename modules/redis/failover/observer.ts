@@ -21,6 +21,7 @@ import { isOutOfService } from "./switchover/drained-primaries.js";
 import { EvidenceTracker } from "./evidence.js";
 import type { Sampled } from "./evidence.js";
 import { identityFailure, unguardedIdentityFailure, withoutDuplicates } from "./identity.js";
+import { FlappingWatch } from "./watches/flapping.js";
 import { IsolationWatch } from "./watches/isolation.js";
 import type { IsolationOptions } from "./watches/isolation.js";
 import { MinReplicasReader } from "./watches/min-replicas.js";
@@ -70,6 +71,7 @@ export class ClusterObserver {
   readonly #options: ObserverOptions;
   readonly #servers = new Map<string, TrackedServer>();
   readonly #isolation: IsolationWatch;
+  readonly #flapping = new FlappingWatch();
   readonly #minReplicas = new MinReplicasReader();
   readonly #outsider: OutsiderWatch;
   #checks: readonly CheckConfig[] = [];
@@ -226,10 +228,14 @@ export class ClusterObserver {
     const { cluster, replica, clock } = this.#options;
     const evidence = this.#tracker?.evidence;
     const seen = sightingsOf(server.addr, { servers, evidence });
-    const primary = withSightings(server, seen, clock.monotonicMs());
-    return clusterConfig(replica.state, cluster)?.failover === "auto"
+    const nowMs = clock.monotonicMs();
+    const primary = withSightings(server, seen, nowMs);
+    if (clusterConfig(replica.state, cluster)?.failover !== "auto") return primary;
+    const { downAfterMs } = failoverPolicyOf(replica.state, cluster);
+    const steady = this.#flapping.apply(primary, evidence, { nowMs, downAfterMs });
+    return steady === primary
       ? this.#isolation.apply(primary, Math.max(seen.reportedMs, seen.advancedMs), { servers, evidence })
-      : primary;
+      : steady;
   }
 
   #hasSameBasis(): boolean {
@@ -250,6 +256,9 @@ export class ClusterObserver {
       const replicas = servers.filter((server) => server !== primary);
       const { term } = this.#options.replica.state;
       const tracked = this.#servers.get(primary.addr) as TrackedServer;
+      tracked.writableMs = primary.probedMs;
+      // Writes that only the primary's own host can send must not make its replicas ineligible.
+      if (primary.mayBeIsolated === true && tracker.evidence?.runId === primary.status.runId) return view;
       const isAgentAbsent = tracked.absentReportMs === primary.agent?.reportedMs;
       const { status, syncsEveryWrite } = primary;
       tracker.observe({
@@ -263,7 +272,6 @@ export class ClusterObserver {
         wallMs,
         term,
       });
-      tracked.writableMs = primary.probedMs;
       const { roster, strangers } = this.#roster.observe(view, primary, tracker.evidence as Lineage);
       tracker.setRoster(roster);
       return { ...view, evidence: tracker.evidence, strangers };

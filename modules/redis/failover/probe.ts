@@ -24,6 +24,7 @@ export type ProbeResult = Pick<
   | "queriedMs"
   | "unlinkedSinceMs"
   | "advancedMs"
+  | "wasShuttingDown"
 > & {
   /** For how long the process had responded without interruption, at `probedMs`. */
   readonly respondingMs: number;
@@ -191,6 +192,7 @@ export class Probe {
       status,
       ip: this.driver.remoteIp,
       rewriteError: this.driver.rewriteError,
+      wasShuttingDown: status.isShuttingDown,
       failure: null,
       isRejectingWrites,
       probedMs,

@@ -58,6 +58,8 @@ export type ServerView = {
   readonly ip?: string | undefined;
   /** The server has closed the connection of its last response in an orderly way, which a firewall does not. */
   readonly isClosedByServer?: boolean;
+  /** Its last response showed that it was shutting down. */
+  readonly wasShuttingDown?: boolean;
   /** Why the last CONFIG REWRITE failed. */
   readonly rewriteError?: string | undefined;
   /** The server is a primary that rejects writes because it cannot persist them. */
@@ -66,8 +68,12 @@ export type ServerView = {
   readonly syncsEveryWrite?: boolean | undefined;
   /** When the server was last asked for `syncsEveryWrite`. */
   readonly fsyncAskedMs?: number | undefined;
-  /** For the primary: the period, up to the last attempt, in which only its own host could connect to it. */
-  readonly isolation?: { readonly sinceMs: number; readonly untilMs: number } | undefined;
+  /** For the primary: the period, up to the last attempt, in which it ran but other hosts could not use it. */
+  readonly isolation?:
+    | { readonly sinceMs: number; readonly untilMs: number; readonly symptom: string }
+    | undefined;
+  /** For the primary: it has lost its replicas, and no other coordinator has shown yet that it can be reached. */
+  readonly mayBeIsolated?: boolean;
   /** When this leader began to watch the server. */
   readonly watchedMs: number;
   /** When the server last responded to the leader or to any agent; at the earliest, when the leader began to watch it. */

@@ -84,9 +84,13 @@ export class Loss {
     if (history.setup.needsReplica && replicas.every((each) => this.#isVisible(each, atMs))) return false;
     const reign = reigns.findLast((each) => each.host === host && each.first.endedMs <= atMs);
     const stopped = { fromMs: reign?.failed?.endedMs ?? Infinity, untilMs: atMs };
-    return !periodsOf(stopped, (tickMs) => this.#isVisible(host, tickMs)).some(
-      (period) => lengthOf(period) >= GLIMPSE_MS,
-    );
+    // Only a leader watches the servers, and one that crashes with the primary must be replaced first.
+    const isWatched = (tickMs: number): boolean =>
+      this.#isVisible(host, tickMs) &&
+      timeline
+        .of(host, "coordinator", moment(tickMs))
+        .every(({ cause, fromMs }) => cause !== "crash" || tickMs - fromMs >= LIMITS.aftermathMs);
+    return !periodsOf(stopped, isWatched).some((period) => lengthOf(period) >= GLIMPSE_MS);
   }
 
   /** The server responds to the coordinators, or its host refuses their connections. */

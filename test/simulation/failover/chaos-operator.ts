@@ -35,6 +35,9 @@ export class SimulatedOperator {
     const { installation, network } = this.#options;
     this.intent.update(operation);
     if (!this.#isAssigning && ["remove", "rename"].includes(operation.kind)) this.#keepAssigning();
+    // A starved leader takes the request when it runs again.
+    for (let waitedMs = 0; installation.leader === undefined && waitedMs < TIMEOUT_MS; waitedMs += 20)
+      await network.clock.sleep(20);
     const proposed = installation.leader?.member.replica.propose(this.#commandOf(operation), "operator");
     const reply = await Promise.race([proposed?.catch(() => undefined), network.clock.sleep(TIMEOUT_MS)]);
     return reply?.result.isAccepted === true;

@@ -312,7 +312,9 @@ export class SimulatedCoordinator {
     if (isReached && redis.process.isRunning) {
       this.#lastResponseMs.set(addr, nowMs);
       const state =
-        redis.isLoading || (redis.primary !== null && redis.link !== "connected") ? "degraded" : "healthy";
+        redis.isLoading || (redis.primary === null ? redis.lacksReplicas : redis.link !== "connected")
+          ? "degraded"
+          : "healthy";
       return { state, isConclusive: false, role: redis.primary === null ? "primary" : "replica" };
     }
     const isSilent = nowMs - (this.#lastResponseMs.get(addr) ?? nowMs) >= SILENT_MS;

@@ -28,7 +28,8 @@ export function simulatedProber(
       const reaches = (redis: SimulatedRedis): boolean =>
         network.reachesRedis(process.host, redis.host) && !redis.process.isDead;
       const failed = [...servers].filter(([, redis]) => !reaches(redis));
-      await new Promise<void>((resolve) => caller.after(failed.length > 0 ? TIMEOUT_MS : 5, resolve));
+      const isSlow = failed.some(([, { host }]) => !network.reachesRedis(process.host, host));
+      await new Promise<void>((resolve) => caller.after(isSlow ? TIMEOUT_MS : 5, resolve));
       if (!process.isRunning || !network.connects(caller.host, process.host))
         throw new Error(`${id} did not respond`);
       return {

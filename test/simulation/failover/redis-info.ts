@@ -7,6 +7,7 @@ export interface InfoSource extends ReplicationHost {
   readonly version: string;
   readonly run: number;
   readonly keys: number;
+  readonly goodReplicas: number;
   readonly runId: string;
   readonly startedMs: number;
   readonly stats: { commands: number; protocolErrors: number };
@@ -73,7 +74,7 @@ function replicationFields(redis: InfoSource): readonly string[] {
     ...(primary === null ? ["role:master"] : replicaFields(redis, primary)),
     `connected_slaves:${replicas.length}`,
     ...(Number(redis.config.get("min-replicas-to-write")) > 0
-      ? [`min_slaves_good_slaves:${replicas.length}`]
+      ? [`min_slaves_good_slaves:${redis.goodReplicas}`]
       : []),
     ...replicas.map(({ replica, state, ackOffset, ackMs }, index) => {
       const [ip, port] = replica.server.addr.split(":");

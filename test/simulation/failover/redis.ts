@@ -138,19 +138,21 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
       this.primary === null &&
       !this.isLoading &&
       !this.isPaused &&
-      !this.#lacksReplicas
+      !this.lacksReplicas
     );
   }
 
-  /** `min-replicas-to-write`. Source: `refreshGoodSlavesCount`. */
-  get #lacksReplicas(): boolean {
+  get lacksReplicas(): boolean {
     const needed = Number(this.config.get("min-replicas-to-write") ?? 0);
-    if (needed === 0) return false;
+    return needed > 0 && this.goodReplicas < needed;
+  }
+
+  /** Source: `refreshGoodSlavesCount`. */
+  get goodReplicas(): number {
     const oldestS = Math.floor(this.nowMs / 1_000) - Number(this.config.get("min-replicas-max-lag") ?? 10);
-    const good = this.replication.replicas.filter(
+    return this.replication.replicas.filter(
       ({ state, ackMs }) => state === "online" && ackMs >= oldestS * 1_000,
-    );
-    return good.length < needed;
+    ).length;
   }
 
   get keys(): number {
@@ -253,7 +255,7 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
     const disconnections = this.#disconnections;
     this.process.run(() => {
       if (disconnections !== this.#disconnections) return;
-      if (this.primary !== null || this.isLoading || this.#lacksReplicas) return onReply?.(false);
+      if (this.primary !== null || this.isLoading || this.lacksReplicas) return onReply?.(false);
       if (this.isPaused) return void this.#pausedWrites.push(() => this.write(write, onReply));
       if (write !== null) this.#commit(write);
       onReply?.(true);

@@ -14,7 +14,7 @@ export function presumedDeadAtMs(view: ClusterView, server: ServerView): number 
   return Math.max(endedMs, server.respondedMs) + presumeDeadAfterMs;
 }
 
-/** The server has closed the leader's connection as its replication links ended. An exit does that, but no firewall. */
+/** The server was shutting down, or has closed the leader's connection as its links ended. No firewall does that. */
 export function hasClosed(view: ClusterView, server: ServerView): boolean {
   const { status, failure, isClosedByServer, probedMs } = server;
   const isLinked = view.servers.some(
@@ -22,7 +22,9 @@ export function hasClosed(view: ClusterView, server: ServerView): boolean {
   );
   if (status !== null || isLinked || !["refused", "silent"].includes(failure?.kind ?? "")) return false;
   if (server === view.primary && view.evidence?.isClosed === true) return true;
-  return isClosedByServer === true && haveLinksEndedAt(view, server, probedMs);
+  return (
+    server.wasShuttingDown === true || (isClosedByServer === true && haveLinksEndedAt(view, server, probedMs))
+  );
 }
 
 /**

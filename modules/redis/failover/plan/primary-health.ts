@@ -50,7 +50,7 @@ export function diagnose(view: ClusterView, primary: ServerView): Diagnosis {
   };
   const { isolation } = primary;
   if (isolation !== undefined && isolation.untilMs - isolation.sinceMs >= policy.downAfterMs)
-    return failedAfter(policy.downAfterMs, isolation.sinceMs, "was reachable only from its own host");
+    return failedAfter(policy.downAfterMs, isolation.sinceMs, isolation.symptom);
   if (isolation !== undefined) return { kind: "uncertain" };
   // An error reply carries no run ID, so it may come from another server at this address.
   const isOwnReply = agent === null || hasFreshReport(view, primary);

@@ -68,9 +68,10 @@ export class IsolationWatch {
       void this.#runRound(this.#suspicion, nowMs, Math.max(seenMs, nowMs - TIMING.secondMs));
     }
     const { isolation, clearedMs } = this.#suspicion;
-    if (isolation === undefined) return primary;
+    if (isolation === undefined) return { ...primary, mayBeIsolated: clearedMs === -Infinity };
     // The isolation may be older than this leader. Replicas are not at fault for the time since.
-    const usableMs = Math.max(seenMs, clearedMs);
+    const lostAgoMs = this.#options.clock.wallMs() - (evidence?.lastSeen?.atMs ?? -Infinity);
+    const usableMs = Math.max(seenMs, clearedMs, nowMs - lostAgoMs);
     return {
       ...primary,
       isolation,
@@ -87,7 +88,8 @@ export class IsolationWatch {
   async #runRound(suspicion: Suspicion, startedMs: number, onsetMs: number): Promise<void> {
     const { cluster, coordinators, clock, signal, onChange } = this.#options;
     const responses = await askCoordinators(coordinators, coordinators.members(), cluster, signal);
-    if (startedMs < suspicion.clearedMs) return;
+    const isAlone = responses.length < 2 && coordinators.members().length > 1;
+    if (startedMs < suspicion.clearedMs || isAlone) return;
     const failures = responses.filter(({ servers }) =>
       servers.some(({ addr, failure }) => addr === suspicion.addr && failure === "unreachable"),
     );
@@ -96,6 +98,7 @@ export class IsolationWatch {
       suspicion.isolation = {
         sinceMs: suspicion.isolation?.sinceMs ?? onsetMs,
         untilMs: clock.monotonicMs(),
+        symptom: "was reachable only from its own host",
       };
       return onChange();
     }
