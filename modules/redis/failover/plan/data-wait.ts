@@ -34,7 +34,7 @@ export function isAwaited(view: ClusterView, primary: ServerView, server: Server
     .filter(isLive)
     .some((each) => (positionOf(view, each.status) ?? -1) >= limit);
   // Each response of a server with a flapping link would prolong the wait.
-  const sinceMs = Math.min(server.probedMs, lostMs(view, primary) + TIMING.dataWaitMs - policy.downAfterMs);
+  const sinceMs = Math.min(server.probedMs, lostMs(primary) + TIMING.dataWaitMs - policy.downAfterMs);
   return !isOvertaken && nowMs - sinceMs < policy.downAfterMs;
 }
 
@@ -62,7 +62,7 @@ export function dataWaitFor(view: ClusterView, primary: ServerView, best: LiveSe
         shortfall?.isKnown === true ||
         evidence?.outdated?.includes(server.addr) !== true,
     );
-  const waitFor = (waitMs: number, sinceMs = lostMs(view, primary)): DataWait => ({
+  const waitFor = (waitMs: number, sinceMs = lostMs(primary)): DataWait => ({
     missing,
     untilMs: sinceMs + waitMs,
   });
@@ -83,7 +83,7 @@ export function dataWaitFor(view: ClusterView, primary: ServerView, best: LiveSe
   // An earlier leader has waited already.
   if (inProgress?.to === best.addr) return null;
   // Hosts that have lost power together do not return together.
-  const sinceMs = Math.max(lostMs(view, primary), nowMs - best.status.uptimeMs);
+  const sinceMs = Math.max(lostMs(primary), nowMs - best.status.uptimeMs);
   return waitFor(policy.waitForPrimaryMs ?? longWaitMs(view), sinceMs);
 }
 
@@ -104,13 +104,9 @@ function longWaitMs({ policy }: ClusterView): number {
   return Math.min(policy.busyTimeoutMs, TIMING.dataWaitMs);
 }
 
-/** When the primary last worked. A new leader continues the wait of an earlier one. */
-function lostMs(
-  { evidence, nowMs, wallMs }: ClusterView,
-  { respondedMs, writableMs, watchedMs }: ServerView,
-): number {
-  const recordedMs = nowMs - wallMs + (evidence?.lastSeen?.atMs ?? Infinity);
-  return Math.min(respondedMs, writableMs ?? Math.min(watchedMs, recordedMs));
+/** When the primary last worked, as far as this coordinator has watched it. */
+function lostMs({ respondedMs, writableMs, watchedMs }: ServerView): number {
+  return Math.min(respondedMs, writableMs ?? watchedMs);
 }
 
 function mayBePrimary({ status, isForeign }: ServerView): boolean {
