@@ -39,6 +39,7 @@ function start(
     },
     upstream: {
       follow: () => undefined,
+      check: () => undefined,
       sighting: () => undefined,
       followed: () => undefined,
       onLiving: () => undefined,
@@ -61,6 +62,7 @@ function start(
       obstacle: null,
       hasExited: false,
       isResponding: true,
+      detectStall: () => false,
       liveness: () => ({ activity: "responsive", silentMs: 0, isProcessVisible: true }),
       status: async () => {
         if (world.isStopped) await new Promise(() => undefined);

@@ -61,7 +61,7 @@ export type FenceChange =
 export type FencerOptions = {
   readonly addr: string;
   readonly redis: Pick<LocalRedis, keyof LocalRedis>;
-  readonly upstream: Pick<UpstreamWatch, "follow" | "sighting" | "followed" | "onLiving" | "close">;
+  readonly upstream: Pick<UpstreamWatch, "follow" | "check" | "sighting" | "followed" | "onLiving" | "close">;
   readonly failsafe: Pick<Failsafe, "query" | "close">;
   readonly memory: FencingMemoryStore;
   readonly clock: Clock;
@@ -302,7 +302,7 @@ export class FencerRunner {
 
   /** Ticks run apart from `run`, which may wait for the server indefinitely. */
   #scheduleTick(): void {
-    const { clock, beat } = this.#options;
+    const { clock, beat, redis, upstream } = this.#options;
     const nowMs = clock.monotonicMs();
     const { nextAtMs } = beat;
     const atMs = Math.min(nextTickMs(this.#state, nowMs), nextAtMs);
@@ -310,8 +310,11 @@ export class FencerRunner {
     this.#tick.cancel();
     const onDue = (): void => {
       this.#tick.atMs = Infinity;
-      this.handle({ kind: "tick", lateMs: clock.monotonicMs() - atMs });
+      const lateMs = clock.monotonicMs() - atMs;
+      this.handle({ kind: "tick", lateMs });
       this.#queryPeers();
+      // After a stall of the agent, the server's reply may only be unread.
+      if (lateMs < TIMING.overdueMs && redis.detectStall()) upstream.check();
     };
     this.#tick = {
       atMs,

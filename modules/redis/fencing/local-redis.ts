@@ -10,6 +10,7 @@ import type { InfoFields } from "../../../common/redis/info-text.js";
 import { findRedisProcess, guessRedisProcess } from "../../../common/redis/find-process.js";
 import type { RedisProcess } from "../../../common/redis/process-activity.js";
 import { isHangUp, isConnectionRefused } from "../../../common/redis/resp/connection-error.js";
+import { FLUSHING_LOADS } from "../safety/history.js";
 import { outlineOf } from "../client/sampler.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
 import type { FencingMemoryStore } from "./memory.js";
@@ -52,6 +53,11 @@ export class LocalRedis {
   #hasSuccessor = false;
   #isResponding = false;
   #lastSample: ServerSample | undefined;
+  #lastStatus: ServerStatus | null = null;
+  /** When `detectStall` last found the server stalled since that status. */
+  #stalledMs = Number.NEGATIVE_INFINITY;
+  #isDetachQueued = false;
+  #flushesBeforeSync = false;
   /** Since when the running server has refused or closed the agent's connections. */
   #lockedOutSinceMs = Infinity;
   #busyAtMs = Number.NEGATIVE_INFINITY;
@@ -156,9 +162,25 @@ export class LocalRedis {
     return this.#driver.promote();
   }
 
-  /** Detaches the server if its current status calls for that, and returns whether it did. */
+  /** Whether a request is overdue on the connection of the last status. Call it only after waiting replies were read. */
+  detectStall(): boolean {
+    const nowMs = this.#clock.monotonicMs();
+    const isStalled = this.#isResponding && nowMs - (this.#pendingSinceMs ?? nowMs) >= TIMING.heartbeatMs;
+    if (isStalled) this.#stalledMs = nowMs;
+    return isStalled;
+  }
+
+  /**
+   * Detaches the server if its current status calls for that, and returns whether it did. A stalled server that flushes
+   * before a sync would do so before its reply is read, so its last status decides, and the command waits in its connection.
+   * Any other server first gets the time to read what its primary has sent during the stall.
+   */
   async detachIf(isNeeded: (status: ServerStatus) => boolean): Promise<boolean> {
-    if (!isNeeded(await this.#currentStatus())) return false;
+    const isStalled = this.#isResponding && this.#clock.monotonicMs() - this.#stalledMs < TIMING.freshMs;
+    if (isStalled && (this.#isDetachQueued || this.#lastStatus === null || !isNeeded(this.#lastStatus)))
+      return false;
+    this.#isDetachQueued ||= isStalled;
+    if (!(isStalled && this.#flushesBeforeSync) && !isNeeded(await this.#currentStatus())) return false;
     await this.#driver.detach();
     return true;
   }
@@ -209,6 +231,9 @@ export class LocalRedis {
   #onStatus(status: ServerStatus, outline: string): ServerStatus {
     const { offset, keys, aofBytes } = status;
     this.#lastSample = { outline, offset, keys, aofBytes };
+    this.#lastStatus = status;
+    this.#stalledMs = Number.NEGATIVE_INFINITY;
+    this.#isDetachQueued = false;
     this.#isResponding = true;
     this.#lockedOutSinceMs = Infinity;
     this.#respondedAtMs = this.#clock.monotonicMs();
@@ -261,11 +286,13 @@ export class LocalRedis {
     if (isNewProcess) this.#process = null;
     // Redis lists the counter only after its first use, and a leader that finds none has to wait longer.
     if (failsafeQueries === null) this.#driver.countQuery();
-    const [canChangeRole, readOnly] = await Promise.all([
+    const [canChangeRole, readOnly, load] = await Promise.all([
       this.#driver.canChangeRole(),
       this.#driver.getConfig(READ_ONLY).catch(() => ""),
+      this.#driver.getConfig("repl-diskless-load").catch(() => ""),
     ]);
     this.#canChangeRole = canChangeRole;
+    if (load !== "") this.#flushesBeforeSync = FLUSHING_LOADS.includes(load);
     if (readOnly !== "") {
       this.#allowsReplicaWrites = readOnly === "no" || memory.read().wasWritableReplica === true;
       this.#canSetReadOnly = true;

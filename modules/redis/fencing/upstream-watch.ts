@@ -75,13 +75,20 @@ export class UpstreamWatch {
     }
     if (replica.isLinkUp && replica.offset !== this.#replica?.offset) this.#reachedMs = nowMs;
     this.#replica = replica;
+    this.check();
+  }
+
+  /** Polls the primary if that is due. A stalled replica has no new status, but reconnects as soon as it continues. */
+  check(): void {
+    const nowMs = this.#options.clock.monotonicMs();
     // A poll after a failure opens a new connection. If the host accepts it, the host is up and Redis is only stalled.
     if (this.#hasFailed && this.#isPolling && this.#driver?.isAccepted === true) this.#reachedMs = nowMs;
     // Detaching a replica can cost a full sync, so the host must be silent to the leader too, for as long as a reboot takes.
     const silentMs = nowMs - Math.max(this.#reachedMs, this.#livingMs);
     if (this.#hasFailed && silentMs >= TIMING.restartMs) void this.#detach({ keepsLink: false });
     // The connection shows an exit at once, and the primary's own agent notices a stall or a restart first.
-    const isConfirmed = replica.isLinkUp && !this.#hasFailed && nowMs - this.#livingMs < TIMING.lateMs;
+    const isConfirmed =
+      this.#replica?.isLinkUp === true && !this.#hasFailed && nowMs - this.#livingMs < TIMING.lateMs;
     const { beatsPerPollMax } = this.#options.beat;
     const gapMs = beatsPerPollMax * TIMING.heartbeatMs - TIMING.overdueMs;
     if (!isConfirmed || beatsPerPollMax === 1 || nowMs - this.#polledMs > gapMs) void this.#poll(isConfirmed);

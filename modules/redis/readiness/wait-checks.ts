@@ -1,15 +1,13 @@
 /** The readiness check of the server settings that `wait_replicas` and `wait_aof` depend on. Pure. */
 import type { FailoverPolicy } from "../../../common/config/schema/modules/failover-policy.js";
 import { SET_AND_SAVE } from "../../../common/redis/save-hints.js";
+import { FLUSHING_LOADS } from "../safety/history.js";
 import type { InspectedServer } from "./inspect.js";
 import { AFFECTED, advice, blocker, checkEach, setEverywhere } from "./item.js";
 import type { CheckFinding, ReadinessItem } from "./item.js";
 import { ENABLE_AOF, hasAof } from "./persistence-checks.js";
 import { isOlderThan, versionText } from "./server-version.js";
 import { evicts } from "./settings-checks.js";
-
-/** The values of `repl-diskless-load` that delete the dataset before the new one has arrived, in Valkey and Redis 8. */
-const FLUSHING_LOADS = ["flush-before-load", "flushdb"];
 
 export function checkWaitSettings(
   { waitReplicas = 0, waitAof }: FailoverPolicy,

@@ -13,6 +13,8 @@ export type Lineage = { readonly history: History; readonly keys: number };
 const EPOCHS_MAX = 4;
 /** A primary pings its replicas through the replication stream, also while it is idle. */
 export const PING_BYTES = 14;
+/** The values of `repl-diskless-load` that delete the dataset before the new one has arrived, in Valkey and Redis 8. */
+export const FLUSHING_LOADS: readonly string[] = ["flush-before-load", "flushdb"];
 /** Placeholder ID for a primary without a backlog, whose offset does not count its writes. */
 export const NO_BACKLOG_ID = "";
 

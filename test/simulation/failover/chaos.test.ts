@@ -128,6 +128,8 @@ const REGRESSIONS = {
   "a stray write of an unfenced start outlasts the next primary": "10604 --wait-replicas 2",
   "a new leader is the only coordinator that cannot reach the fenced primary": "20149 --wait-replicas 1",
   "the coordinator that took over the leadership loses power": "20014 --wait-replicas 2",
+  "a stalled replica that flushes before a sync wakes beside a restarted primary": "21330 --wait-replicas 1",
+  "such a replica wakes when its former primary has become a replica": "20474 --wait-replicas 1",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))

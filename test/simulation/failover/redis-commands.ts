@@ -24,6 +24,7 @@ export interface CommandTarget extends InfoSource {
   readonly primary: string | null;
   readonly isPaused: boolean;
   readonly config: Map<string, string>;
+  readonly disklessLoad: string;
   changeRole(primary: string | null, session: ClientSession): void;
   pauseWrites(durationMs: number): void;
   unpauseWrites(): void;
@@ -153,11 +154,12 @@ function killClients(redis: CommandTarget, session: ClientSession, type: string)
   return length;
 }
 
-function configGet({ config, disk }: CommandTarget, names: readonly string[]): RedisReply {
+function configGet({ config, disk, disklessLoad }: CommandTarget, names: readonly string[]): RedisReply {
   const defaults: Readonly<Record<string, string>> = {
     "replica-read-only": "yes",
     "slave-read-only": "yes",
     "min-replicas-to-write": "0",
+    "repl-diskless-load": disklessLoad,
     masterauth: "",
     masteruser: "",
     appendonly: disk.hasAof ? "yes" : "no",
