@@ -45,8 +45,13 @@ export type FencingReport = {
   readonly runId?: string | undefined;
   /** The `LeaseTerms.id` that the agent has stored on disk. */
   readonly termsId?: string | undefined;
-  /** The process that this replica replicates from, and the time since the agent last saw it as a primary. */
-  readonly upstream?: { readonly runId: string; readonly silentMs: number } | undefined;
+  /**
+   * The process that this replica replicates from, the time since the agent last saw it as a primary, and its offset
+   * then. The offset is absent while that process responds, and from older agents.
+   */
+  readonly upstream?:
+    | { readonly runId: string; readonly silentMs: number; readonly offset?: number }
+    | undefined;
   /** The last primary of this replica, if that process has changed its replication ID. Absent from older agents. */
   readonly followed?: FollowedPrimary | undefined;
   /** The agent only observes the server, so "fenced" means that it would be. */

@@ -41,7 +41,7 @@ export class UpstreamWatch {
   #livingMs = 0;
   /** The last poll has failed, so the silence is not a stall of this agent. */
   #hasFailed = false;
-  #sighting: { readonly runId: string; readonly atMs: number } | null = null;
+  #sighting: { readonly runId: string; readonly offset: number; readonly atMs: number } | null = null;
 
   constructor(options: UpstreamWatchOptions) {
     this.#options = options;
@@ -101,7 +101,10 @@ export class UpstreamWatch {
 
   sighting(): FencingReport["upstream"] {
     if (this.#sighting === null) return undefined;
-    return { runId: this.#sighting.runId, silentMs: this.#options.clock.monotonicMs() - this.#sighting.atMs };
+    const { runId, offset, atMs } = this.#sighting;
+    const silentMs = this.#options.clock.monotonicMs() - atMs;
+    // The offset of a working primary would change every report, and the leader reads it itself.
+    return silentMs < TIMING.commandMs ? { runId, silentMs } : { runId, silentMs, offset };
   }
 
   /** A single ID tells the leader nothing that it has not recorded. */
@@ -142,7 +145,8 @@ export class UpstreamWatch {
     const ownId = this.#replica?.replicationId;
     this.#hasFailed = false;
     this.#reachedMs = clock.monotonicMs();
-    if (primary.role === "primary") this.#sighting = { runId: primary.runId, atMs: sentMs };
+    if (primary.role === "primary")
+      this.#sighting = { runId: primary.runId, offset: primary.offset, atMs: sentMs };
     if (known?.detachedRunId !== undefined) {
       if (primary.runId === known.runId && this.#replica !== null && holdsAllOf(primary, this.#replica))
         onReturn(addr);

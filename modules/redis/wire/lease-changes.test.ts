@@ -33,7 +33,12 @@ const REPORTS = [
       liveness: { ...USUAL.liveness, ...change },
     }),
   ),
-  ...[undefined, { runId: "new", silentMs: 7 }, { runId: "other", silentMs: 0 }].map((upstream) => ({
+  ...[
+    undefined,
+    { runId: "new", silentMs: 7 },
+    { runId: "other", silentMs: 0 },
+    { runId: "other", silentMs: 7, offset: 0 },
+  ].map((upstream) => ({
     upstream,
   })),
   ...[

@@ -92,7 +92,7 @@ function applyChanges(
     }
     if (old.upstream !== undefined)
       report.upstream = {
-        runId: old.upstream.runId,
+        ...old.upstream,
         silentMs: fromDuration(upstreamMs, "a primary's silence"),
       };
     if (old.sample !== undefined && figures[next.figure] === at) {
@@ -128,6 +128,7 @@ function isRepeat(before: GuardedNode, report: GuardedNode): boolean {
     before.liveness?.activity === report.liveness?.activity &&
     before.liveness?.isProcessVisible === report.liveness?.isProcessVisible &&
     before.upstream?.runId === report.upstream?.runId &&
+    before.upstream?.offset === report.upstream?.offset &&
     before.followed === report.followed &&
     before.sample?.outline === report.sample?.outline
   );

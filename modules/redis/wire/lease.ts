@@ -89,6 +89,7 @@ function encodeNode(report: GuardedNode): Init<typeof pb.GuardedNodeSchema> {
     isStopping: report.isStopping === true,
     upstreamRunId: upstream?.runId ?? "",
     upstreamSilentMs: upstream?.silentMs ?? 0,
+    upstreamOffset: upstream?.offset,
     activity: liveness?.activity ?? "",
     silentMs: liveness?.silentMs ?? undefined,
     isProcessVisible: liveness?.isProcessVisible === true,
@@ -105,7 +106,7 @@ export function decodeLeaseRequest({ askedAtMs, nodes, needsRelay }: pb.LeaseReq
 }
 
 function decodeNode(wire: pb.GuardedNode): GuardedNode {
-  const { state, runId, termsId, upstreamRunId, upstreamSilentMs, followed } = wire;
+  const { state, runId, termsId, upstreamRunId, upstreamSilentMs, upstreamOffset, followed } = wire;
   return {
     node: fromNodeRef(wire.node),
     // An unknown value from a newer agent guarantees nothing.
@@ -118,6 +119,7 @@ function decodeNode(wire: pb.GuardedNode): GuardedNode {
       upstream: {
         runId: upstreamRunId,
         silentMs: fromDuration(upstreamSilentMs, "the time since a primary responded"),
+        ...(upstreamOffset !== undefined && isCount(upstreamOffset) && { offset: upstreamOffset }),
       },
     }),
     ...(followed !== undefined && {

@@ -130,6 +130,7 @@ const REGRESSIONS = {
   "the coordinator that took over the leadership loses power": "20014 --wait-replicas 2",
   "a stalled replica that flushes before a sync wakes beside a restarted primary": "21330 --wait-replicas 1",
   "such a replica wakes when its former primary has become a replica": "20474 --wait-replicas 1",
+  "stalled replicas catch up after the primary and the leader have lost power": "20385 --wait-replicas 2",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))

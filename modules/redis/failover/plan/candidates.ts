@@ -6,6 +6,7 @@ import { hasLoadedAof } from "../../../../common/redis/status.js";
 import type { ServerStatus } from "../../../../common/redis/status.js";
 import { hasCurrentId, positionOf } from "../datasets/lineage.js";
 import { hasRestarted } from "./primary-health.js";
+import { offsetSeenAfter } from "../watches/sightings.js";
 import { isLive } from "../view.js";
 import type { ClusterView, LiveServer, ServerView } from "../view.js";
 
@@ -217,8 +218,11 @@ export function knownLossBytes(view: ClusterView, status: ServerStatus): number 
 
 /** The replica lacks writes that the leader saw, or was disconnected when the primary accepted its last ones. */
 export function isKnownBehind(view: ClusterView, { addr, status }: LiveServer): boolean {
-  const wasSeenBehind = (view.evidence?.replicas[addr]?.behindSinceMs ?? null) !== null;
-  if (view.evidence?.lastSeen === undefined) return wasSeenBehind;
+  const behindSinceMs = view.evidence?.replicas[addr]?.behindSinceMs ?? null;
+  const wasSeenBehind = behindSinceMs !== null;
+  // The leader was lost with the primary, so only the agents can show that the replica has caught up since.
+  if (view.evidence?.lastSeen === undefined)
+    return wasSeenBehind && !isAtLeast(positionOf(view, status), offsetSeenAfter(view, behindSinceMs));
   return (
     // The last moments do not count, because they may be in transit on a working link.
     (positionOf(view, status) ?? Infinity) < view.evidence.lastSeen.settledOffset ||

@@ -1,4 +1,5 @@
 /** What the replicas and their agents show about a primary, whether or not the leader reaches it. Pure. */
+import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import type { ReplicationEvidence } from "../../../../coordinator/state/failover/model.js";
 import { hasCurrentId } from "../datasets/lineage.js";
 import { isFreshAt } from "../leases/agent-reports.js";
@@ -38,4 +39,17 @@ export function lastSightingMs(
       countsWrites && status?.source === primary && hasCurrentId(view, status) ? advancedMs : -Infinity,
     ]),
   );
+}
+
+/** The highest offset at which an agent saw the lost primary well after `sinceWallMs`. Undefined if none did. */
+export function offsetSeenAfter(
+  { servers, evidence, nowMs, wallMs }: ClusterView,
+  sinceWallMs: number,
+): number | undefined {
+  const offsets = servers.flatMap(({ agent }) => {
+    if (agent?.upstream?.offset === undefined || agent.upstream.runId !== evidence?.runId) return [];
+    const seenWallMs = wallMs - nowMs + (agent.sentMs ?? agent.reportedMs) - agent.upstream.silentMs;
+    return seenWallMs > sinceWallMs + TIMING.secondMs ? [agent.upstream.offset] : [];
+  });
+  return offsets.length === 0 ? undefined : Math.max(...offsets);
 }

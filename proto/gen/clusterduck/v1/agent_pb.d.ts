@@ -2539,6 +2539,13 @@ export declare type GuardedNode = Message<"clusterduck.v1.GuardedNode"> & {
    * @generated from field: clusterduck.v1.FollowedPrimary followed = 14;
    */
   followed?: FollowedPrimary | undefined;
+
+  /**
+   * The replication offset of `upstream_run_id` when the agent last saw it. Unset while it responds, and from older agents.
+   *
+   * @generated from field: optional double upstream_offset = 15;
+   */
+  upstreamOffset?: number | undefined;
 };
 
 /**

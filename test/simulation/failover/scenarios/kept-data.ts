@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 
 import { TIMING } from "../../../../common/model/redis/failover-timing.js";
-import { partition, powerOff, stallRedis } from "../host-faults.js";
+import { stopCoordinators } from "../harmless-faults.js";
+import { partition, powerOff, stallRedis, together } from "../host-faults.js";
 import { quickScenario } from "../scenario.js";
 import { assertHasWrite, runUntil, start } from "../scene.js";
 import type { FailoverWorld } from "../world.js";
@@ -39,5 +40,38 @@ for (const outageMs of [500, 12_000])
 
       assertHasWrite(newest, [stalled]);
       await runUntil(world, 50, () => world.unhealthyReason === "");
+    },
+  );
+
+for (const fault of ["stalled", "partitioned"])
+  quickScenario(
+    `the newest data wins after a power loss of the primary and the leader, if the replicas were ${fault}`,
+    async () => {
+      const { world, servers } = await start();
+      const [primary, ...replicas] = servers;
+      useAof(world);
+      for (const each of servers) each.addsKeys = false;
+      await world.run(3_000);
+      const endFault = together(
+        ...replicas.map((each) =>
+          fault === "stalled" ? stallRedis(each) : partition(world, each.host, [primary.host]),
+        ),
+      );
+      await world.run(3_800);
+      const startCoordinators = stopCoordinators(world.coordinators);
+      const boot = powerOff(world, primary);
+      await world.run(1_000);
+      endFault();
+      await world.run(12_000);
+      const newest = Math.max(...servers.map(({ entries }) => entries.at(-1)?.write ?? 0));
+
+      boot();
+      startCoordinators();
+      await runUntil(world, 50, () => servers.some((each) => each.takesWrites));
+
+      assertHasWrite(
+        newest,
+        servers.filter((each) => each.takesWrites),
+      );
     },
   );
