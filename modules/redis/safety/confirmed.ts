@@ -20,6 +20,8 @@ export type ConfirmationFacts = {
   readonly wholePrimary: string | undefined;
   /** Servers that may have been promoted since, and may have had writes confirmed that the last primary never saw. */
   readonly rivals: readonly string[];
+  /** The server that the automatic failover in progress has promoted already. The gate had a proof for it then. */
+  readonly promoted?: string | undefined;
   /** A server and a target whose datasets a comparison has found to be equal. */
   readonly equalPairs: readonly (readonly [string, string])[];
 };
@@ -29,8 +31,9 @@ export type Proof = {
   /**
    * `primary`: the target has all that the last primary accepted. `quorum`: it has all that the witnesses received.
    * `everyone`: it has all that any server still has, but restarts may have lost confirmed writes.
+   * `promotion`: one of these held when the target was promoted.
    */
-  readonly by: "primary" | "quorum" | "everyone";
+  readonly by: "primary" | "quorum" | "everyone" | "promotion";
   /** The proof holds only once none of these can confirm another write. */
   readonly witnesses: readonly string[];
 };
@@ -65,8 +68,9 @@ export function proveConfirmed(facts: ConfirmationFacts, target: string): Proof 
       ({ addr, status }) =>
         status === null || !equalPairs.some(([one, other]) => one === addr && other === target),
     );
-  if (doubted.length === 0)
-    return { kind: "proven", by: "everyone", witnesses: holders.map(({ addr }) => addr) };
+  const everyone = holders.map(({ addr }) => addr);
+  if (doubted.length === 0) return { kind: "proven", by: "everyone", witnesses: everyone };
+  if (target === facts.promoted) return { kind: "proven", by: "promotion", witnesses: everyone };
   const missing = doubted.filter(({ status }) => status === null).map(({ addr }) => addr);
   return {
     kind: "unproven",

@@ -1,13 +1,14 @@
 /** Turns the view into the facts for the proof about confirmed writes. Pure. */
+import { BY_AUTO_FAILOVER } from "../../../../common/model/redis/failover.js";
 import { possibleHolders, proveConfirmed, witnessesNeeded, remembers } from "../../safety/confirmed.js";
 import type { ConfirmationFacts, Unproven } from "../../safety/confirmed.js";
-import { isFlushed, positionIn } from "../../safety/history.js";
+import { hasUnrecordedPromotion, isFlushed, positionIn } from "../../safety/history.js";
 import { datasetId, hasLoadedAof } from "../../../../common/redis/status.js";
 import type { ServerStatus } from "../../../../common/redis/status.js";
 import { hasRestarted, isServing } from "../plan/primary-health.js";
 import { nodeHolders, rosterOf } from "../leases/roster-tracker.js";
 import { isLive } from "../view.js";
-import type { ClusterView } from "../view.js";
+import type { ClusterView, LiveServer } from "../view.js";
 
 /** Undefined without `wait_replicas`. */
 export function confirmationFacts(view: ClusterView): ConfirmationFacts | undefined {
@@ -25,12 +26,32 @@ export function confirmationFacts(view: ClusterView): ConfirmationFacts | undefi
       .filter(({ addr, abortedId = 0 }) => abortedId > (roster?.settledId ?? 0) || addr === inProgress?.to)
       .filter((server) => server !== primary)
       .map(({ addr }) => addr),
+    promoted: live.find((server) => wasPromotedOnProof(view, server))?.addr,
     equalPairs: live.flatMap(({ addr, status, attempts: { comparison } }) =>
       live
         .filter((other) => comparison?.isEqual === true && comparison.id === pairId(status, other.status))
         .map((other) => [addr, other.addr] as const),
     ),
   };
+}
+
+/**
+ * The intent of an automatic failover is committed only on a proof, and so is its promotion sent. The promoted process
+ * therefore carries the proof to the next leader. A replica also takes new IDs from its primary, but then has had a link.
+ */
+function wasPromotedOnProof(
+  { inProgress, evidence, wallMs }: ClusterView,
+  { addr, status, abortedId }: LiveServer,
+): boolean {
+  return (
+    inProgress?.to === addr &&
+    inProgress.by === BY_AUTO_FAILOVER &&
+    inProgress.from === null &&
+    abortedId === undefined &&
+    status.uptimeMs >= wallMs - inProgress.beganAtMs &&
+    status.linkDownMs === null &&
+    hasUnrecordedPromotion(evidence?.history ?? [], status)
+  );
 }
 
 /** Names two datasets, as long as both servers are fenced and unchanged. */

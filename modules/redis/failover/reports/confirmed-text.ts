@@ -39,6 +39,8 @@ export function describeProof(
   if (verdict.by === "primary")
     return record("complete", `${target} has all that ${target === old ? "it" : old} had accepted`);
   if (verdict.by === "quorum") return record("complete", describeQuorum(target, verdict));
+  if (verdict.by === "promotion")
+    return record("surviving", `${target} was promoted on a proof, but the leader did not record which one`);
   const restarted = facts.nodes.filter((holder) => !remembers(facts, holder)).map(({ addr }) => addr);
   return record(
     "surviving",

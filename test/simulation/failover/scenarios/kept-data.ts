@@ -75,3 +75,38 @@ for (const fault of ["stalled", "partitioned"])
       );
     },
   );
+
+/** With `wait_replicas: 1`, the leader and the other witness of its proof are lost between a promotion and its commit. */
+async function startUncommitted() {
+  const { world, servers } = await start({ waitReplicas: 1 });
+  const [primary, ...replicas] = servers;
+  useAof(world);
+  primary.crash();
+  await runUntil(world, 0.1, () => replicas.some((each) => each.primary === null));
+  const startCoordinators = stopCoordinators(world.coordinators);
+  const promoted = replicas.find((each) => each.primary === null) ?? assert.fail("no promotion");
+  replicas.find((each) => each !== promoted)?.crash();
+  assert.equal(world.committedPrimary, primary);
+  return { world, promoted, startCoordinators };
+}
+
+for (const outageMs of [100, 20_000])
+  quickScenario(`the proof of a promotion outlasts the loss of the leader for ${outageMs} ms`, async () => {
+    const { world, promoted, startCoordinators } = await startUncommitted();
+    await world.run(outageMs);
+
+    startCoordinators();
+
+    await runUntil(world, 50, () => world.committedPrimary === promoted && promoted.takesWrites);
+  });
+
+quickScenario("the proof of a promotion does not outlast a restart of the promoted server", async () => {
+  const { world, promoted, startCoordinators } = await startUncommitted();
+  powerOff(world, promoted)();
+
+  startCoordinators();
+  await world.run(60_000);
+
+  assert.equal(promoted.takesWrites, false);
+  assert.match(world.problems.join(), /may hold confirmed writes/);
+});
