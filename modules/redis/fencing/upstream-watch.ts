@@ -53,11 +53,6 @@ export class UpstreamWatch {
     const { upstream } = memory.read();
     const isOurDetach = replica.role === "fenced" && upstream?.detachedRunId === replica.runId;
     const source = isOurDetach ? upstream.addr : replica.source;
-    // The primary may have exited before a poll saw its last ID. A partial sync continues a known ID. So does a restart
-    // or a promotion of this server, but those reset `linkDownMs`.
-    if (upstream?.addr === source && replica.linkDownMs !== null && replica.previous !== null)
-      if (this.#idsOf(upstream.runId).includes(replica.previous.id))
-        this.#rememberId(upstream.runId, replica.replicationId);
     // Once the replica is attached again, its primary may be a new process that the leader has chosen.
     const isAttachedAgain = upstream?.detachedRunId === replica.runId && !isOurDetach;
     if (upstream !== undefined && (upstream.addr !== source || isAttachedAgain)) {
@@ -162,15 +157,11 @@ export class UpstreamWatch {
 
   /** A primary takes a new replication ID when the failsafe resumes it, and no leader may be there to record that. */
   #rememberId(runId: string, id: string): void {
-    const ids = this.#idsOf(runId);
+    const { followed } = this.#options.memory.read();
+    const ids = followed?.runId === runId ? followed.replicationIds : [];
     if (ids.includes(id)) return;
     const replicationIds = [id, ...ids].slice(0, FOLLOWED_IDS_MAX);
     this.#options.memory.update({ followed: { runId, replicationIds } });
-  }
-
-  #idsOf(runId: string): readonly string[] {
-    const { followed } = this.#options.memory.read();
-    return followed?.runId === runId ? followed.replicationIds : [];
   }
 
   /** A refused or closed connection proves no exit: a firewall or a full server does the same while the link works. */

@@ -6,20 +6,21 @@ import { hasUnrecordedPromotion, isFlushed, positionIn } from "../../safety/hist
 import { datasetId, hasLoadedAof } from "../../../../common/redis/status.js";
 import type { ServerStatus } from "../../../../common/redis/status.js";
 import { hasRestarted, isServing } from "../plan/primary-health.js";
+import { witnessedLineage } from "./lineage.js";
 import { nodeHolders, rosterOf } from "../leases/roster-tracker.js";
 import { isLive } from "../view.js";
 import type { ClusterView, LiveServer } from "../view.js";
 
 /** Undefined without `wait_replicas`. */
 export function confirmationFacts(view: ClusterView): ConfirmationFacts | undefined {
-  const { policy, evidence, servers, primary, inProgress } = view;
+  const { policy, servers, primary, inProgress } = view;
   if (policy.waitReplicas === undefined) return undefined;
   const roster = rosterOf(view);
   const live = servers.filter(isLive);
   return {
     waitReplicas: policy.waitReplicas,
     roster,
-    lineage: evidence,
+    lineage: witnessedLineage(view),
     nodes: nodeHolders(view),
     wholePrimary: isPrimaryWhole(view) ? primary?.addr : undefined,
     rivals: servers

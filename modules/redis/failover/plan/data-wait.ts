@@ -8,7 +8,7 @@ import {
   isUpToDate,
   shortfallOf,
 } from "./candidates.js";
-import { awaitsWitness, positionOf } from "../datasets/lineage.js";
+import { positionOf } from "../datasets/lineage.js";
 import { isLive } from "../view.js";
 import type { ClusterView, LiveServer, ServerView } from "../view.js";
 
@@ -28,7 +28,7 @@ export function isAwaited(view: ClusterView, primary: ServerView, server: Server
   if (server === primary || !isMember(server)) return false;
   if (server.status?.isLoading === true)
     return nowMs - (primary.writableMs ?? -Infinity) < policy.downAfterMs;
-  if (isLive(server)) return awaitsWitness(view, server);
+  if (isLive(server)) return false;
   const limit = positionLimitOf(view, server);
   const isOvertaken = view.servers
     .filter(isLive)

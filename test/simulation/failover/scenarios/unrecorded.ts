@@ -1,6 +1,7 @@
 /** A primary takes a new replication ID while no coordinator runs, so the record cannot place the datasets. */
 import assert from "node:assert/strict";
 
+import type { FailoverPolicy } from "../../../../common/config/schema/modules/failover-policy.js";
 import { stopCoordinators } from "../harmless-faults.js";
 import { partition, powerOff, stallAgent } from "../host-faults.js";
 import type { SimulatedRedis } from "../redis.js";
@@ -17,11 +18,12 @@ function saveOnlySnapshots(world: FailoverWorld): void {
 }
 
 /** The failsafe has fenced the primary and resumed it, and both replicas have followed. */
-async function startResumed(times = 1) {
-  const { world, servers } = await start();
+async function startResumed(times = 1, policy: Partial<FailoverPolicy> = {}, hasWitnesses = true) {
+  const { world, servers } = await start(policy);
   const [primary, replica] = servers;
   saveOnlySnapshots(world);
   const startCoordinators = stopCoordinators(world.coordinators);
+  if (!hasWitnesses) for (const each of servers.slice(1)) world.agentOf(each).kill();
   for (let count = 0; count < times; count++) {
     const heal = partition(world, replica.host, [primary.host]);
     await runUntil(world, 50, () => primary.primary !== null);
@@ -102,6 +104,14 @@ const FOLLOWER_FAULTS = [
     },
   ],
   [
+    "its agent stays down",
+    partitioned,
+    (world, follower) => {
+      world.agentOf(follower).kill();
+      return () => undefined;
+    },
+  ],
+  [
     "its agent is the last to reach the coordinators",
     partitioned,
     (world, follower) => () => world.clock.after(3_000, stallAgent(world, follower)),
@@ -161,22 +171,43 @@ for (const [fault, causeFence, startFault] of FOLLOWER_FAULTS)
       },
     );
 
-for (const resumes of [2, 31])
-  quickScenario(`a primary that was resumed ${resumes} times is replaced without an operator`, async () => {
-    const { world, servers, startCoordinators } = await startResumed(resumes);
+for (const [resumes, policy] of [
+  [2, {}],
+  [31, {}],
+  [2, { waitReplicas: 1 }],
+] as const)
+  quickScenario(
+    `a primary that was resumed ${resumes} times is replaced without an operator${"waitReplicas" in policy ? ", with wait_replicas" : ""}`,
+    async () => {
+      const { world, servers, startCoordinators } = await startResumed(resumes, policy);
+      const [primary, ...replicas] = servers;
+      primary.crash();
+      await world.run(100);
+      const newest = replicas[0].entries.at(-1)?.write ?? assert.fail("no write");
+
+      startCoordinators();
+      await runUntil(world, 50, () => replicas.some((each) => each.takesWrites));
+
+      assertHasWrite(
+        newest,
+        replicas.filter((each) => each.takesWrites),
+      );
+    },
+  );
+
+quickScenario(
+  "a primary that was resumed twice while no replica had an agent is replaced without an operator",
+  async () => {
+    const { world, servers, startCoordinators } = await startResumed(2, {}, false);
     const [primary, ...replicas] = servers;
     primary.crash();
-    await world.run(100);
-    const newest = replicas[0].entries.at(-1)?.write ?? assert.fail("no write");
 
+    for (const each of replicas) world.agentOf(each).start();
     startCoordinators();
-    await runUntil(world, 50, () => replicas.some((each) => each.takesWrites));
 
-    assertHasWrite(
-      newest,
-      replicas.filter((each) => each.takesWrites),
-    );
-  });
+    await runUntil(world, 50, () => replicas.some((each) => each.takesWrites));
+  },
+);
 
 quickScenario(
   "a replica that was promoted by hand does not outrank one with more of the primary's writes",
