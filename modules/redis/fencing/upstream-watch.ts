@@ -41,7 +41,7 @@ export class UpstreamWatch {
   #livingMs = 0;
   /** The last poll has failed, so the silence is not a stall of this agent. */
   #hasFailed = false;
-  #sighting: { readonly runId: string; readonly atMs: number } | null = null;
+  #sighting: { readonly runId: string; readonly offset: number; readonly atMs: number } | null = null;
 
   constructor(options: UpstreamWatchOptions) {
     this.#options = options;
@@ -53,11 +53,6 @@ export class UpstreamWatch {
     const { upstream } = memory.read();
     const isOurDetach = replica.role === "fenced" && upstream?.detachedRunId === replica.runId;
     const source = isOurDetach ? upstream.addr : replica.source;
-    // The primary may have exited before a poll saw its last ID. A partial sync continues a known ID. So does a restart
-    // or a promotion of this server, but those reset `linkDownMs`.
-    if (upstream?.addr === source && replica.linkDownMs !== null && replica.previous !== null)
-      if (this.#idsOf(upstream.runId).includes(replica.previous.id))
-        this.#rememberId(upstream.runId, replica.replicationId);
     // Once the replica is attached again, its primary may be a new process that the leader has chosen.
     const isAttachedAgain = upstream?.detachedRunId === replica.runId && !isOurDetach;
     if (upstream !== undefined && (upstream.addr !== source || isAttachedAgain)) {
@@ -75,13 +70,20 @@ export class UpstreamWatch {
     }
     if (replica.isLinkUp && replica.offset !== this.#replica?.offset) this.#reachedMs = nowMs;
     this.#replica = replica;
+    this.check();
+  }
+
+  /** Polls the primary if that is due. A stalled replica has no new status, but reconnects as soon as it continues. */
+  check(): void {
+    const nowMs = this.#options.clock.monotonicMs();
     // A poll after a failure opens a new connection. If the host accepts it, the host is up and Redis is only stalled.
     if (this.#hasFailed && this.#isPolling && this.#driver?.isAccepted === true) this.#reachedMs = nowMs;
     // Detaching a replica can cost a full sync, so the host must be silent to the leader too, for as long as a reboot takes.
     const silentMs = nowMs - Math.max(this.#reachedMs, this.#livingMs);
     if (this.#hasFailed && silentMs >= TIMING.restartMs) void this.#detach({ keepsLink: false });
     // The connection shows an exit at once, and the primary's own agent notices a stall or a restart first.
-    const isConfirmed = replica.isLinkUp && !this.#hasFailed && nowMs - this.#livingMs < TIMING.lateMs;
+    const isConfirmed =
+      this.#replica?.isLinkUp === true && !this.#hasFailed && nowMs - this.#livingMs < TIMING.lateMs;
     const { beatsPerPollMax } = this.#options.beat;
     const gapMs = beatsPerPollMax * TIMING.heartbeatMs - TIMING.overdueMs;
     if (!isConfirmed || beatsPerPollMax === 1 || nowMs - this.#polledMs > gapMs) void this.#poll(isConfirmed);
@@ -94,7 +96,10 @@ export class UpstreamWatch {
 
   sighting(): FencingReport["upstream"] {
     if (this.#sighting === null) return undefined;
-    return { runId: this.#sighting.runId, silentMs: this.#options.clock.monotonicMs() - this.#sighting.atMs };
+    const { runId, offset, atMs } = this.#sighting;
+    const silentMs = this.#options.clock.monotonicMs() - atMs;
+    // The offset of a working primary would change every report, and the leader reads it itself.
+    return silentMs < TIMING.commandMs ? { runId, silentMs } : { runId, silentMs, offset };
   }
 
   /** A single ID tells the leader nothing that it has not recorded. */
@@ -135,7 +140,8 @@ export class UpstreamWatch {
     const ownId = this.#replica?.replicationId;
     this.#hasFailed = false;
     this.#reachedMs = clock.monotonicMs();
-    if (primary.role === "primary") this.#sighting = { runId: primary.runId, atMs: sentMs };
+    if (primary.role === "primary")
+      this.#sighting = { runId: primary.runId, offset: primary.offset, atMs: sentMs };
     if (known?.detachedRunId !== undefined) {
       if (primary.runId === known.runId && this.#replica !== null && holdsAllOf(primary, this.#replica))
         onReturn(addr);
@@ -151,15 +157,11 @@ export class UpstreamWatch {
 
   /** A primary takes a new replication ID when the failsafe resumes it, and no leader may be there to record that. */
   #rememberId(runId: string, id: string): void {
-    const ids = this.#idsOf(runId);
+    const { followed } = this.#options.memory.read();
+    const ids = followed?.runId === runId ? followed.replicationIds : [];
     if (ids.includes(id)) return;
     const replicationIds = [id, ...ids].slice(0, FOLLOWED_IDS_MAX);
     this.#options.memory.update({ followed: { runId, replicationIds } });
-  }
-
-  #idsOf(runId: string): readonly string[] {
-    const { followed } = this.#options.memory.read();
-    return followed?.runId === runId ? followed.replicationIds : [];
   }
 
   /** A refused or closed connection proves no exit: a firewall or a full server does the same while the link works. */

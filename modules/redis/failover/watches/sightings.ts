@@ -1,4 +1,5 @@
 /** What the replicas and their agents show about a primary, whether or not the leader reaches it. Pure. */
+import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import { hasCurrentId } from "../datasets/lineage.js";
 import { isFreshAt } from "../leases/agent-reports.js";
 import type { ClusterView, ServerView } from "../view.js";
@@ -35,4 +36,17 @@ export function withSightings(server: ServerView, seen: Sightings, nowMs: number
     respondedMs: Math.max(server.respondedMs, seen.reportedMs, advancedMs),
     writableMs: server.writableMs === null ? null : Math.max(server.writableMs, seen.sentMs, advancedMs),
   };
+}
+
+/** The highest offset at which an agent saw the lost primary well after `sinceWallMs`. Undefined if none did. */
+export function offsetSeenAfter(
+  { servers, evidence, nowMs, wallMs }: ClusterView,
+  sinceWallMs: number,
+): number | undefined {
+  const offsets = servers.flatMap(({ agent }) => {
+    if (agent?.upstream?.offset === undefined || agent.upstream.runId !== evidence?.runId) return [];
+    const seenWallMs = wallMs - nowMs + (agent.sentMs ?? agent.reportedMs) - agent.upstream.silentMs;
+    return seenWallMs > sinceWallMs + TIMING.secondMs ? [agent.upstream.offset] : [];
+  });
+  return offsets.length === 0 ? undefined : Math.max(...offsets);
 }
