@@ -3,6 +3,7 @@ import { execFile } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import type { TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { Redis } from "ioredis";
@@ -73,8 +74,11 @@ test("a fence without a coordinator is shown by the agent, survives its restart,
   assert.ok(leastMs <= downMs && downMs <= Date.now() - stoppedMs, `${downMs} ms, at least ${leastMs} ms`);
 });
 
-test("the status blames the agent for a primary that is fenced again and again without a lease", async (t) => {
-  const cluster = await startManagedRedis(t, { policy: "{down_after: 1s}" });
+/** Replaces the cluster's agent by one that reaches no coordinator. */
+async function startDisconnectedAgent(
+  t: TestContext,
+  cluster: Awaited<ReturnType<typeof startManagedRedis>>,
+) {
   const mistyped = join(cluster.folder, "mistyped.yaml");
   const text = readFileSync(join(cluster.folder, "clusterduck.yaml"), "utf8");
   writeFileSync(mistyped, text.replace(`["${cluster.listen}"]`, `["127.0.0.1:${await freePort()}"]`));
@@ -82,6 +86,27 @@ test("the status blames the agent for a primary that is fenced again and again w
   const agent = runProgram("duck-agent", ["-c", mistyped]);
   atEnd(t, () => agent.kill());
   await agent.event(({ event }) => event === "agent.started");
+  return agent;
+}
+
+test("a primary whose agent reaches no coordinator stays writable after its only replica exits", async (t) => {
+  const cluster = await startManagedRedis(t);
+  await startDisconnectedAgent(t, cluster);
+
+  await cluster.replica.kill("SIGKILL");
+
+  for (const untilMs = Date.now() + 15_000; Date.now() < untilMs; await delay(50))
+    assert.ok(await cluster.primary.isWritable());
+  assert.doesNotMatch(await cluster.succeed("failovers", "list"), /was fenced/);
+  await cluster.stopCoordinator();
+  await until(async () => !(await cluster.primary.isWritable()), "the lease expires");
+});
+
+test("the status blames the agent for a primary that is fenced again and again without a lease", async (t) => {
+  // Without CLIENT LIST, the agent gets no lease through Redis.
+  const config = { user: "default on nopass ~* &* +@all -client|list" };
+  const cluster = await startManagedRedis(t, { config, policy: "{down_after: 1s}" });
+  const agent = await startDisconnectedAgent(t, cluster);
   await cluster.replica.kill("SIGKILL");
 
   const resumes = async () => (await cluster.succeed("failovers", "list")).match(/was fenced/g)?.length ?? 0;

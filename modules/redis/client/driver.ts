@@ -268,10 +268,23 @@ export class RedisDriver {
     return true;
   }
 
+  /** The reply to CLIENT LIST, without subscribers. Null if it may not list them. */
+  async clientList(): Promise<string | null> {
+    const list = await this.#send("CLIENT", "LIST", "TYPE", "normal").catch(() => null);
+    return typeof list === "string" ? list : null;
+  }
+
+  /** Only for the leader, once a quorum has confirmed it after the previous call ended. */
+  async renewLease(leaseMs: number): Promise<void> {
+    await this.#request("CLIENT SETNAME", async (connection) =>
+      this.#takeover?.renewLease(connection, leaseMs),
+    );
+  }
+
   /** The lines of CLIENT LIST, without subscribers and clusterduck's own connections. Null if it may not list them. */
   async applicationClients(): Promise<readonly string[] | null> {
-    const list = await this.#send("CLIENT", "LIST", "TYPE", "normal").catch(() => null);
-    if (typeof list !== "string") return null;
+    const list = await this.clientList();
+    if (list === null) return null;
     const isOwn = (line: string): boolean =>
       line.includes(` name=${CLIENT_NAME} `) || line.includes(` name=${LEADER_NAME_PREFIX}`);
     return list.split("\n").filter((line) => line.startsWith("id=") && !isOwn(line));
@@ -472,10 +485,10 @@ export class RedisDriver {
   }
 
   #connect(): RedisSocket {
-    const { addr, connect, leader, onLoss = ignore } = this.#options;
+    const { addr, connect, onLoss = ignore } = this.#options;
     return (
       connect?.(this.#routeTo(addr), onLoss) ??
-      new RedisConnection(this.#endpointLoader(), onLoss, leader && TAKEOVER_REPLY_BYTES_MAX)
+      new RedisConnection(this.#endpointLoader(), onLoss, TAKEOVER_REPLY_BYTES_MAX)
     );
   }
 

@@ -32,7 +32,7 @@ export type TakeoverHooks = {
 
 export const LEADER_NAME_PREFIX = "clusterduck-leader/";
 /** CLIENT LIST blocks Redis and returns about 400 bytes per client, so it is not sent to a server with more. */
-const TAKEOVER_CLIENTS_MAX = 20_000;
+export const TAKEOVER_CLIENTS_MAX = 20_000;
 export const TAKEOVER_REPLY_BYTES_MAX = 32 * 2 ** 20;
 
 /** Orders the connections of one term, which belongs to one process. */
@@ -43,6 +43,8 @@ export class ConnectionTakeover {
   readonly #hooks: TakeoverHooks;
   readonly #clock: Clock;
   #last: { readonly connection: RedisSocket; readonly term: number; readonly untilMs: number } | undefined;
+  #name = "";
+  #renewals = 0;
 
   constructor(hooks: TakeoverHooks, clock: Clock) {
     this.#hooks = hooks;
@@ -75,8 +77,9 @@ export class ConnectionTakeover {
         return "";
       });
     const own = [token.installation, token.term, token.node, ++lastSerial].map(encodeURIComponent);
+    this.#name = LEADER_NAME_PREFIX + own.join("/");
     const [, list, info] = await Promise.all([
-      client("SETNAME", LEADER_NAME_PREFIX + own.join("/")),
+      client("SETNAME", this.#name),
       clientCount <= TAKEOVER_CLIENTS_MAX ? client("LIST", "TYPE", "normal") : "",
       connection.send("INFO", []),
     ]);
@@ -85,6 +88,13 @@ export class ConnectionTakeover {
     this.#last = { connection, term: token.term, untilMs: this.#clock.monotonicMs() + retryMs };
     this.#hooks.onTakeover?.();
     return parseInfo(String(replies.at(-1)));
+  }
+
+  /** Adds a renewal to the name, as lease-names.ts describes. Only an acknowledged one is counted. */
+  async renewLease(connection: RedisSocket, leaseMs: number): Promise<void> {
+    if (this.#last?.connection !== connection) return;
+    await connection.send("CLIENT", ["SETNAME", `${this.#name}/lease/${this.#renewals}/${leaseMs}`]);
+    this.#renewals++;
   }
 }
 

@@ -266,6 +266,8 @@ export class Reconciler {
     // If the primary works again, the failover was a false alarm: renew its lease before any repairs.
     const isIdle = view.inProgress === undefined && view.request === null;
     if (isIdle && hasServingPrimary(view)) this.#options.leases.endTransfer(view.name);
+    if (view.primary?.agent != null && isServing(view, view.primary))
+      void this.#options.leases.renewThrough(this.#observer.driverOf(view.primary.addr), view.primary);
     if (await this.#options.handover.attempt(view)) return 0;
     const action = plan(view);
     if (action.kind === "probeAgain") return this.#commitEvidence(view).then(() => TIMING.retryMs);

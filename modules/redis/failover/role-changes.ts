@@ -55,6 +55,6 @@ function repeatedFence(view: ClusterView, server: ServerView): FailoverProblem |
   if (server.status?.role !== "fenced" && view.nowMs - series.atMs >= TIMING.restartMs) return [];
   return {
     message: `The primary ${server.addr} keeps being fenced while its agent does not reach the leader. Each time, it rejects writes for up to ${BACKOFF.maxMs / TIMING.secondMs} s`,
-    hint: "Restore the connection from its agent to the coordinators, or start the replicas that are down. If its agent is not running, start it, and check whether a second agent manages this server",
+    hint: "Restore the connection from its agent to the coordinators, or start the replicas that are down. Allow CLIENT LIST and CLIENT SETNAME, so that the lease can be renewed through Redis. If its agent is not running, start it, and check whether a second agent manages this server",
   };
 }

@@ -67,6 +67,7 @@ function start(
         if (world.statusMs > 0) await clock.sleep(world.statusMs);
         return aStatus(world.status);
       },
+      namedLeases: async () => [],
       fence: async () => {
         world.fences++;
         world.status = { ...world.status, role: "fenced" };

@@ -26,7 +26,7 @@ import type {
 } from "../safety/fencer-model.js";
 import type { LocalRedis } from "./local-redis.js";
 import type { FencingMemoryStore } from "./memory.js";
-import { allPeers } from "../safety/permit.js";
+import { allPeers, isRunningOut } from "../safety/permit.js";
 import type { UpstreamWatch } from "./upstream-watch.js";
 
 /** A restarted server accepts writes until the agent reaches it, and most servers are restarted immediately. */
@@ -333,8 +333,18 @@ export class FencerRunner {
       this.#queriedMs = nowMs;
       failsafe.query(allPeers(permit, others), (reply) => this.handle({ kind: "peer", ...reply }));
     }
+    if (isLate && isRunningOut(permit, others, nowMs)) void this.#readNamedLeases();
     // An unused connection may have died silently.
     if (nowMs - this.#queriedMs >= TIMING.restartMs) failsafe.close();
+  }
+
+  async #readNamedLeases(): Promise<void> {
+    for (const { askedMs, leaseMs } of await this.#options.redis.namedLeases()) {
+      const { phase, decision, permit } = this.#state;
+      const terms = { id: "", leaseMs, watched: {}, trustsCounters: permit.trustedMs !== null };
+      if (phase.kind === "primary" && decision.kind !== "refused")
+        this.handle({ kind: "granted", askedMs, terms });
+    }
   }
 
   #announce(before: FencerState, { phase, permit, status }: FencerState): void {

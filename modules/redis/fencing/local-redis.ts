@@ -6,6 +6,10 @@ import type { Activity, Liveness, ServerSample } from "../../../common/model/red
 import { parseAddress } from "../../../common/model/address.js";
 import { ACL_HINT, RedisDriver, driverCause, isForbidden, replyErrorOf } from "../client/driver.js";
 import type { DriverOptions } from "../client/driver.js";
+import { readRenewals } from "../client/lease-names.js";
+import type { NamedLease, SeenRenewals } from "../client/lease-names.js";
+import { TAKEOVER_CLIENTS_MAX } from "../client/takeover.js";
+import { numberOf } from "../../../common/redis/info-text.js";
 import type { InfoFields } from "../../../common/redis/info-text.js";
 import { findRedisProcess, guessRedisProcess } from "../../../common/redis/find-process.js";
 import type { RedisProcess } from "../../../common/redis/process-activity.js";
@@ -55,6 +59,9 @@ export class LocalRedis {
   /** Since when the running server has refused or closed the agent's connections. */
   #lockedOutSinceMs = Infinity;
   #busyAtMs = Number.NEGATIVE_INFINITY;
+  #renewals: SeenRenewals = new Map();
+  /** False while a CLIENT LIST is in flight. After a failed one, false until the next full status. */
+  #mayListClients = false;
 
   constructor(options: LocalRedisOptions) {
     const { clock, onLoss } = options;
@@ -127,10 +134,24 @@ export class LocalRedis {
     }
     const { status, fields } = inspected;
     this.#assertOurs(status);
+    this.#mayListClients = (numberOf(fields, "connected_clients") ?? 0) <= TAKEOVER_CLIENTS_MAX;
     this.#onStatus(status, outlineOf(status));
     // Not awaited: a restarted server has to be fenced first.
     if (status.runId !== this.#lastInspection.runId || isInspectionDue) void this.#inspect(fields, status);
     return status;
+  }
+
+  /** The leases that a leader has renewed through the server since an earlier call. Never rejects. */
+  async namedLeases(): Promise<readonly NamedLease[]> {
+    if (!this.#mayListClients || !this.#isResponding) return [];
+    const askedMs = this.#clock.monotonicMs();
+    this.#mayListClients = false;
+    const list = await this.#driver.clientList();
+    if (list === null) return [];
+    this.#mayListClients = true;
+    const { seen, leases } = readRenewals(this.#renewals, list, askedMs);
+    this.#renewals = seen;
+    return leases;
   }
 
   async fence(hasRestarted: boolean): Promise<void> {

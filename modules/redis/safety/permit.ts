@@ -52,6 +52,12 @@ export function expiryMs(permit: Permit, others: readonly string[]): number {
   return Math.max(permit.leaseUntilMs, permit.graceUntilMs, failsafeMs);
 }
 
+/** Neither the leader nor the failsafe has extended the permit lately. A long lease outlasts an election before that. */
+export function isRunningOut(permit: Permit, others: readonly string[], nowMs: number): boolean {
+  const leaseMs = permit.terms?.leaseMs ?? permit.trustedMs ?? TIMING.secondMs;
+  return expiryMs(permit, others) - nowMs < Math.min(leaseMs - TIMING.lateMs, TIMING.absentMs);
+}
+
 /** Infinity if the terms name no replica, because no leader then replaces this primary on silence. */
 function failsafeUntilMs(permit: Permit, others: readonly string[]): number {
   const { terms, trustedMs, peers } = permit;

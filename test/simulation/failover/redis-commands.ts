@@ -23,6 +23,7 @@ export type ClientSession = {
 export interface CommandTarget extends InfoSource {
   readonly primary: string | null;
   readonly isPaused: boolean;
+  readonly deniesClientList: boolean;
   readonly config: Map<string, string>;
   changeRole(primary: string | null, session: ClientSession): void;
   pauseWrites(durationMs: number): void;
@@ -75,7 +76,8 @@ function query(redis: CommandTarget, name: string, args: readonly string[]): Red
       redis,
       args.map((section) => section.toLowerCase()),
     );
-  if (name === "CLIENT" && args[0] === "LIST") return listClients(redis);
+  if (name === "CLIENT" && args[0] === "LIST")
+    return redis.deniesClientList ? new ReplyError("NOPERM no permissions") : listClients(redis);
   if (name === "CONFIG" && args[0] === "GET") return configGet(redis, args.slice(1));
   return null;
 }

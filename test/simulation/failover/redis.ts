@@ -42,6 +42,7 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   readonly disk = new RedisDisk();
   /** Values from CONFIG SET. */
   readonly config = new Map<string, string>();
+  deniesClientList = false;
 
   /** The lines of the configuration file, which `config` returns to at each exit. */
   readonly #fileConfig = new Map<string, string>();

@@ -25,12 +25,13 @@ import {
   primaryRecord,
 } from "../../../../coordinator/state/failover/primary.js";
 import { allows } from "../../../../coordinator/state/features.js";
+import type { RedisDriver } from "../../client/driver.js";
 import type { RedisFleet } from "../redis-fleet.js";
 import { AgentReports, isFreshAt } from "./agent-reports.js";
 import type { AgentReport } from "./agent-reports.js";
 import { leaseMsOf, takeoverObjection } from "./lease-terms.js";
 import { mayPredateRestore } from "../records.js";
-import type { AgentView } from "../view.js";
+import type { AgentView, LiveServer } from "../view.js";
 
 export type LeaseOptions = {
   readonly replica: Pick<Replica, "state" | "readBarrier">;
@@ -58,6 +59,8 @@ export class Leases {
   readonly #reports: AgentReports;
   readonly #grantedUntilMs = new Map<NodeKey, number>();
   readonly #transfers = new Map<string, Transfer>();
+  /** The connections through which a renewal is under way. */
+  readonly #renewing = new Set<RedisDriver>();
   readonly #waiters = new Set<Wakeup>();
   readonly #unsubscribe: readonly (() => void)[];
   #leaderSinceMs: number;
@@ -198,12 +201,7 @@ export class Leases {
     if (!log.leadership().isLeader) return null;
     const clusters = [...new Set(nodes.map(({ node }) => node.cluster))];
     for (const cluster of clusters) onReport?.(cluster);
-    // A leader that was deposed without noticing fails here.
-    const isConfirmed = await replica.readBarrier().then(
-      () => true,
-      () => false,
-    );
-    if (!isConfirmed || !log.leadership().isLeader) return null;
+    if (!(await this.#confirmLeadership())) return null;
     const terms: (LeaseTerms & { readonly node: NodeRef })[] = [];
     const refused: NodeRef[] = [];
     const objections: Record<string, string> = {};
@@ -227,6 +225,38 @@ export class Leases {
     const shortestLeaseMs = leasesMs.length === 0 ? 0 : Math.min(...leasesMs);
     const granted = terms.map(({ node }) => node);
     return { askedAtMs, granted, refused, terms, objections, livingRunIds, shortestLeaseMs };
+  }
+
+  /** Renews a working primary's lease through its server, unless its agent is in contact. Never rejects. */
+  async renewThrough(driver: RedisDriver, { node, status }: LiveServer): Promise<void> {
+    const report = this.#reports.of(node);
+    if (report === undefined || this.#renewing.has(driver)) return;
+    if (isFreshAt(this.#options.clock.monotonicMs(), report) && report.needsRelay !== true) return;
+    const guarded = {
+      node,
+      state: "leading",
+      runId: status.runId,
+      isResumable: false,
+      liveness: null,
+    } as const;
+    this.#renewing.add(driver);
+    // The agent can date a renewal only by the one before it.
+    for (let count = 0; count < 2; count++) {
+      if (!(await this.#confirmLeadership()) || this.#decide(guarded) !== "grant") break;
+      const { leaseMs } = this.#termsFor(guarded);
+      this.#extend(node, leaseMs);
+      await driver.renewLease(leaseMs).catch(() => undefined);
+    }
+    this.#renewing.delete(driver);
+  }
+
+  /** False for a leader that was deposed without noticing. */
+  #confirmLeadership(): Promise<boolean> {
+    const { replica, log } = this.#options;
+    return replica.readBarrier().then(
+      () => log.leadership().isLeader,
+      () => false,
+    );
   }
 
   /** The longest lease that the primary's agent may hold from any leader. */

@@ -246,6 +246,8 @@ for (const [remedy, limitMs] of [
     const { world, servers, first } = await start();
     const [primary, ...replicas] = servers;
     world.agentOf(primary).isDisconnected = true;
+    // Otherwise the agent gets its lease through Redis.
+    primary.deniesClientList = true;
     await world.run(5_000);
     for (const replica of replicas) replica.crash();
     await world.run(20_000);
