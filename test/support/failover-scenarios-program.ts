@@ -7,6 +7,7 @@ import { inspect } from "node:util";
 import { scenarios } from "../simulation/failover/scenario.js";
 import "../simulation/failover/scenarios/fencing.js";
 import "../simulation/failover/scenarios/lease-through-redis.js";
+import "../simulation/failover/scenarios/first-primary.js";
 import "../simulation/failover/scenarios/hints.js";
 import "../simulation/failover/scenarios/availability.js";
 import "../simulation/failover/scenarios/unattended.js";

@@ -56,6 +56,12 @@ export type ExecutorOptions = {
 
 export type ExecutableAction = Exclude<FailoverAction, { kind: "wait" | "probeAgain" | "refuse" }>;
 
+type Completion = {
+  readonly pauseMs: number | null;
+  readonly confirmedWrites: ConfirmedWrites | undefined;
+  readonly isPrimary: boolean;
+};
+
 const REJECTED_HINT =
   "Fix the cause on that server, whose log may say more. The command is retried automatically";
 const BACKOFF = { firstMs: TIMING.secondMs, maxMs: TIMING.calmMs };
@@ -233,7 +239,9 @@ export class Executor {
     if (target !== undefined) observer.noteAttempt(to, { roleChanges: withRoleChange(view, target, to) });
     if (provesWrites(lostBytes)) journal.recordLoss(lostBytes);
     const pauseMs = from === null ? outageMs(view, record, clock.monotonicMs()) : null;
-    await this.#complete(view, record, pauseMs, confirmedWrites);
+    // A server that is only recorded may have lost data, so its process must not count as confirmed.
+    const isPrimary = clearance !== null || target?.status?.role === "primary";
+    await this.#complete(view, record, { pauseMs, confirmedWrites, isPrimary });
   }
 
   async #switchOver(
@@ -265,20 +273,23 @@ export class Executor {
     });
     observer.noteAttempt(to, { switchoverAtMs: 0 });
     if (serverAt(view, to)?.status?.hasFailedWrites !== true) journal.recordLoss(0);
-    await this.#complete(view, record, pauseMs, describeProof(view, to, "switchover"));
+    await this.#complete(view, record, {
+      pauseMs,
+      confirmedWrites: describeProof(view, to, "switchover"),
+      isPrimary: true,
+    });
   }
 
   /** Commits the new primary before the old one closes its clients, because they look for the primary immediately. */
   async #complete(
     view: ClusterView,
     record: FailoverRecord,
-    pauseMs: number | null,
-    confirmedWrites: ConfirmedWrites | undefined,
+    { pauseMs, confirmedWrites, isPrimary }: Completion,
   ): Promise<void> {
     const { observer, journal, leases, checkNow } = this.#options;
     const { from, to, by, reason = "" } = record;
     const driver = observer.driverOf(to);
-    const before = serverAt(view, to)?.status ?? null;
+    const before = isPrimary ? (serverAt(view, to)?.status ?? null) : null;
     const status = before === null ? null : await driver.status();
     if (status?.runId !== before?.runId)
       throw new ClusterduckError("UNREACHABLE", `${to} restarted during its promotion`);

@@ -89,9 +89,7 @@ longTest("confirmed writes survive if a first primary loses power before it is r
 
       const { history } = await simulate(schedule, at("REPLICAOF NO ONE", stallCoordinators));
 
-      // A documented limit: without a record the datasets cannot be compared, so the operator chooses.
-      const broken = brokenRules(history).filter((rule) => rule !== "writable-in-time");
-      assert.deepEqual(broken, [], `${persistence}, for ${offMs} ms`);
+      assert.deepEqual(brokenRules(history), [], `${persistence}, for ${offMs} ms`);
     }
 });
 

@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { aServer } from "../../../../test/support/failover-views.js";
+import { BY_INITIAL_PRIMARY } from "../../../../common/model/redis/failover.js";
+import { aServer, aView } from "../../../../test/support/failover-views.js";
 import { nodeRecord } from "../../../../test/support/fake-replica.js";
 import { chooseFirstPrimary } from "./bootstrap.js";
+import { plan } from "./plan.js";
 import type { ServerView } from "../view.js";
 
 const primary = (addr: string, keys = 0, replicationId = addr) =>
@@ -185,4 +187,26 @@ test("a replica of an unknown server is not taken for the replica of one of seve
   const others = [primary("b"), replica("c", "x")];
 
   assert.equal(chooseFirstPrimary([unreachable("a", true), ...others]).kind, "undecided");
+});
+
+test("a begun choice stands, unless a primary runs or a node with data has been added since", () => {
+  const inProgress = {
+    id: "7",
+    cluster: "cache",
+    from: null,
+    to: "a",
+    by: BY_INITIAL_PRIMARY,
+    beganAtMs: 0,
+    end: null,
+  };
+  const addedAt = (epoch: number): ServerView => ({
+    ...fenced("c", 3),
+    node: nodeRecord("cache", "c", { epoch }),
+  });
+  const stepBeside = (other: ServerView): string =>
+    plan(
+      aView([fenced("a", 5), fenced("b", 4), other], { record: undefined, evidence: undefined, inProgress }),
+    ).kind;
+
+  assert.deepEqual([addedAt(6), addedAt(8), primary("c", 3)].map(stepBeside), ["promote", "abort", "abort"]);
 });

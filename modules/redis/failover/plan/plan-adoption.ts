@@ -15,6 +15,25 @@ export function planBootstrap(view: ClusterView): FailoverAction {
   if (view.servers.some((server) => mayBeSlow(view, server))) return { kind: "probeAgain" };
   const inherited = inheritedChoice(view);
   if (inherited !== null) return planCommit(view, inherited, null);
+  const action = planFirstChoice(view);
+  const begun = action.kind === "wait" && action.reason === "blocked" ? begunChoice(view) : null;
+  return begun === null ? action : planCommit(view, begun, null);
+}
+
+/**
+ * The committed choice of a first primary stands if the servers fail before its completion. It may have accepted writes,
+ * so it is recorded without a promotion, and the usual rules recover from there. They cannot judge a newer node's data.
+ */
+function begunChoice({ record, inProgress, servers }: ClusterView): PrimaryChoice | null {
+  if (record !== undefined || inProgress?.by !== BY_INITIAL_PRIMARY) return null;
+  const { id, to: addr, by, reason = "" } = inProgress;
+  const hasRival = servers.some(
+    ({ node, status }) => status?.role === "primary" || (node.epoch > Number(id) && status?.keys !== 0),
+  );
+  return hasRival || serverAt({ servers }, addr) === undefined ? null : { addr, by, reason };
+}
+
+function planFirstChoice(view: ClusterView): FailoverAction {
   const inServiceFirst = view.servers.toSorted(
     (left, right) => Number(left.isOutOfService) - Number(right.isOutOfService),
   );
