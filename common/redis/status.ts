@@ -55,6 +55,10 @@ export type ServerStatus = {
   readonly hasFailedToPersist: boolean;
   /** Commands that this process has replicated or loaded have failed, for example in a database that it lacks. */
   readonly hasFailedWrites: boolean;
+  /** How many have failed since the statistics were reset. A full sync does not lower it. */
+  readonly failedWrites: number;
+  /** The offset at which the backlog was created, as a full sync does. Null once the backlog is full. */
+  readonly backlogStart: number | null;
   /** `replica-priority`: the lowest number is promoted first, and 0 is never promoted automatically. */
   readonly priority: number;
   /** `min-replicas-to-write` is in effect. */
@@ -87,6 +91,9 @@ export function statusFrom(fields: InfoLookup, keys: number): ServerStatus {
   while (replicaLines.length < connectedReplicas && fields.has(`slave${replicaLines.length}`))
     replicaLines.push(fields.get(`slave${replicaLines.length}`) ?? "");
   const queries = /^count=(\d+)/.exec(fields.get("errorstat_NOPROTO") ?? "")?.[1];
+  const failedWrites = numberOf(fields, "unexpected_error_replies") ?? 0;
+  const hasWholeBacklog =
+    (numberOf(fields, "repl_backlog_histlen") ?? 0) < (numberOf(fields, "repl_backlog_size") ?? 0);
   // Redis reports whole seconds.
   const replicaSilencesMs = replicaLines.map(
     (line) => (Number(/\blag=(\d+)/.exec(line)?.[1] ?? Infinity) + 1) * 1_000,
@@ -130,7 +137,9 @@ export function statusFrom(fields: InfoLookup, keys: number): ServerStatus {
     hasFailedToPersist: [fields.get("rdb_last_bgsave_status"), fields.get("aof_last_write_status")].includes(
       "err",
     ),
-    hasFailedWrites: (numberOf(fields, "unexpected_error_replies") ?? 0) > 0,
+    hasFailedWrites: failedWrites > 0,
+    failedWrites,
+    backlogStart: hasWholeBacklog ? (numberOf(fields, "repl_backlog_first_byte_offset") ?? null) : null,
     priority: numberOf(fields, "slave_priority") ?? PRIORITY_DEFAULT,
     hasMinReplicas: fields.has("min_slaves_good_slaves"),
     isWritableReplica: fields.get("slave_read_only") === "0",

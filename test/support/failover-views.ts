@@ -37,6 +37,8 @@ export function aStatus(changes: Partial<ServerStatus> = {}): ServerStatus {
     isAofPending: false,
     hasFailedToPersist: false,
     hasFailedWrites: false,
+    failedWrites: 0,
+    backlogStart: null,
     priority: 100,
     hasMinReplicas: false,
     isWritableReplica: false,

@@ -37,6 +37,8 @@ export class Probe {
   readonly #identify: (status: ServerStatus) => ProbeFailure | null;
   #result: ProbeResult;
   #lastStatus: ServerStatus | null = null;
+  /** The failed writes of this process that came before a full sync, which has replaced the damaged dataset. */
+  #repairedWrites = 0;
   #outline = "";
   /** The time since the last result for which the leader itself has put off the next probe. */
   #deferredMs = 0;
@@ -185,10 +187,14 @@ export class Probe {
       (status.failsafeQueries !== null || last.errorReplies === status.errorReplies) &&
       last.commandCount <= status.commandCount;
     const queriedMs = isUnqueried ? before.queriedMs : probedMs;
+    this.#repairedWrites = repairedWrites(this.#repairedWrites, last, status);
     this.#lastStatus = status;
     this.#outline = outlineOf(status);
     this.#result = {
-      status,
+      status:
+        this.#repairedWrites === 0
+          ? status
+          : { ...status, hasFailedWrites: status.failedWrites > this.#repairedWrites },
       ip: this.driver.remoteIp,
       rewriteError: this.driver.rewriteError,
       failure: null,
@@ -213,6 +219,17 @@ export class Probe {
       detachedSinceMs: null,
     };
   }
+}
+
+/** A long sync is seen while it runs, and a short one by the new backlog. Writes that failed after `last` may follow it. */
+function repairedWrites(before: number, last: ServerStatus | null, status: ServerStatus): number {
+  const wasReset =
+    last?.runId !== status.runId ||
+    status.commandCount < last.commandCount ||
+    status.failedWrites < last.failedWrites;
+  if (wasReset) return 0;
+  const hasSynced = status.isLinkUp && (last.isSyncing || (status.backlogStart ?? 0) > last.offset);
+  return hasSynced ? last.failedWrites : before;
 }
 
 function kindOf(thrown: unknown): ProbeFailure["kind"] {
