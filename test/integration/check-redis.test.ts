@@ -524,6 +524,33 @@ longTest(
   },
 );
 
+test("info finds a write pause that holds up a client, and neither writes nor probes an idle queue again", async (t) => {
+  const redis = await server(t, { config: { appendonly: "yes" } });
+  const [admin, worker, writer] = [client(t, redis), client(t, redis), client(t, redis)];
+  const checker = check(t, "info", redis.addr, {});
+  const probes = async (): Promise<number> =>
+    Number(/cmdstat_pfcount:calls=(\d+)/.exec(await admin.info("commandstats"))?.[1] ?? 0);
+  await writer.ping();
+  assert.deepEqual([summary(await run(checker)), await probes()], ["passed", 0]);
+
+  worker.blpop("queue", 0).catch(() => undefined);
+  await until(async () => summary(await run(checker)) === "passed" && (await probes()) > 0, "it has probed");
+  await delay(100);
+  const idleProbes = await probes();
+  for (let runs = 0; runs < 5; runs++) assert.equal(summary(await run(checker)), "passed");
+  assert.equal(await probes(), idleProbes);
+
+  await admin.call("CLIENT", "PAUSE", "60000", "WRITE");
+  const write = writer.del("missing");
+  await until(async () => summary(await run(checker)) === "degraded/notWritable", "the pause is found");
+  assert.equal(summary(await run(checker)), "degraded/notWritable");
+  await admin.call("CLIENT", "UNPAUSE");
+  await write;
+
+  assert.equal(summary(await run(checker)), "passed");
+  assert.match(await admin.info("persistence"), /rdb_changes_since_last_save:0\b/);
+});
+
 test("info collects facts, checks the role, and tracks a replica from its first sync to the loss of its primary", async (t) => {
   const primary = await server(t);
   const replica = await server(t, {

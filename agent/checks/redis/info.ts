@@ -13,7 +13,7 @@ import { findingOfError } from "./replies.js";
 import { ReplyError } from "../../../common/redis/resp/reply-reader.js";
 import { parseRole, roleFromInfo, type RedisRole } from "../../../common/redis/role.js";
 import { RedisSession } from "./session.js";
-import { detectWritePause } from "./write-pause.js";
+import { PauseProbe, WRITES_PAUSED, detectWritePause } from "./write-pause.js";
 
 /** The canary key expires by itself when the checks stop. */
 const CANARY_TTL_SECONDS = 60;
@@ -26,6 +26,7 @@ export function createInfoCheck(context: CheckContext, clock: Clock = systemCloc
   const session = new RedisSession(context, options, clock);
   const roundTrips = new RoundTrips();
   const announced = new AnnouncedAddress(clock);
+  const pauseProbe = new PauseProbe(session, clock);
   const probe = async (connection: RedisConnection): Promise<ProbeFinding> => {
     const startedAtMs = clock.monotonicMs();
     const [finding, address] = await connection.together(() =>
@@ -34,8 +35,12 @@ export function createInfoCheck(context: CheckContext, clock: Clock = systemCloc
     roundTrips.add(clock.monotonicMs() - startedAtMs);
     // The finding's facts are new, and so many that a copy would cost as much as reading them.
     const facts = Object.assign(finding.facts ?? {}, address, { round_trip_p99_ms: roundTrips.p99Text() });
-    if (finding.outcome !== "passed" || options.canary === undefined || finding.facts?.role !== "primary") {
-      return { ...finding, facts };
+    if (finding.outcome !== "passed" || finding.facts?.role !== "primary") return { ...finding, facts };
+    if (options.canary === undefined) {
+      // Redis Cluster would redirect the probe.
+      const blockedCount =
+        (facts.redis_mode ?? facts.server_mode) === "standalone" ? Number(facts.blocked_clients ?? 0) : 0;
+      return { ...(pauseProbe.isPaused(blockedCount, startedAtMs) ? WRITES_PAUSED : finding), facts };
     }
     const write = writeCanary(connection, options.canary, finding);
     const written = await detectWritePause({ write, session, clock, timeoutMs: context.config.timeoutMs });
