@@ -5,8 +5,9 @@ import { parseConfigText } from "../../../common/config/load.js";
 import { failoverPolicyOf } from "../../../coordinator/state/failover/primary.js";
 
 function limitWith(settings: string): number {
-  const value = parseConfigText(`clusters: {cache: {type: redis, ${settings}}}`, "test.yaml", {}).replicated;
-  return failoverPolicyOf({ config: { value } }, "cache").maxBackupBytes;
+  const yaml = `clusters: {cache: {type: redis, ${settings}}}`;
+  const value = parseConfigText(yaml, "test.yaml", {}).replicated;
+  return failoverPolicyOf({ config: { value, yaml } }, "cache").maxBackupBytes;
 }
 
 test("the size of a backup is left to the free disk space, unless max_backup_size is set", () => {
@@ -14,4 +15,23 @@ test("the size of a backup is left to the free disk space, unless max_backup_siz
   assert.equal(limitWith("failover_policy: {down_after: 3s}"), 2 ** 40);
   assert.equal(limitWith("failover_policy: {max_backup_size: 2GiB}"), 2 ** 31);
   assert.equal(limitWith("failover_policy: {max_backup_size: 1GiB}"), 2 ** 30 - 1);
+});
+
+test("a limit of 1 GiB that an older version stored like the default stays, in the clusters that set it", () => {
+  const textWith = (setting: string): string => `
+x-policy: &policy {backups: 2, ${setting}}
+top: {type: redis, failover_policy: {${setting}}}
+clusters:
+  merged: {type: redis, failover_policy: {<<: *policy}}
+  unset: {type: redis, failover_policy: {backups: 2}}
+  empty: {type: redis, failover_policy: {backups: 2, max_backup_size: null}}
+`;
+  const value = parseConfigText(textWith(""), "test.yaml", {}).replicated;
+  const config = { value, yaml: textWith("max_backup_size: 1GiB") };
+
+  const limits = ["top", "merged", "unset", "empty"].map(
+    (name) => failoverPolicyOf({ config }, name).maxBackupBytes,
+  );
+
+  assert.deepEqual(limits, [2 ** 30, 2 ** 30, 2 ** 40, 2 ** 40]);
 });

@@ -1,6 +1,7 @@
 /**
  * The stored form of `max_backup_size`. Older versions store 1 GiB if the key is not set. That value has to stay, because
- * another one would make every such file look edited after an upgrade. It therefore means "not set".
+ * another one would make every such file look edited after an upgrade. It therefore means "not set", unless the stored
+ * YAML has the key.
  */
 import type * as z from "zod";
 import { formatByteSize } from "../byte-size.js";
