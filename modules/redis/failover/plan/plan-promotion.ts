@@ -64,7 +64,11 @@ export function planRecord(view: ClusterView, choice: PrimaryChoice): FailoverAc
 }
 
 /** Commits the intent first. The servers are probed again before the promotion, because a commit can take long. */
-function planCommit(view: ClusterView, choice: PrimaryChoice, clearance: Clearance | null): FailoverAction {
+export function planCommit(
+  view: ClusterView,
+  choice: PrimaryChoice,
+  clearance: Clearance | null,
+): FailoverAction {
   if (view.inProgress === undefined)
     return { kind: "begin", choice, attach: firstReplicas(view, choice.addr) };
   const status = serverAt(view, choice.addr)?.status ?? null;
