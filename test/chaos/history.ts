@@ -18,6 +18,8 @@ export type History = {
   readonly backups: readonly (readonly number[])[];
   /** When the clients stopped writing. */
   readonly endMs: number;
+  /** The first assertion of the simulation that failed. Real servers have none. */
+  readonly brokenInvariant?: { readonly atMs: number; readonly text: string } | undefined;
 };
 
 /** What a fault does to one program, one direction of one link, or one host. */

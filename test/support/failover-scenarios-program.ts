@@ -13,7 +13,6 @@ import "../simulation/failover/scenarios/regressions.js";
 import "../simulation/failover/scenarios/observation.js";
 import "../simulation/failover/scenarios/rest.js";
 import "../simulation/failover/scenarios/unrecorded.js";
-import "../simulation/failover/scenarios/random-faults.js";
 
 export type ScenarioResult = { readonly failure?: string; readonly note?: string };
 

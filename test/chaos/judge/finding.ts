@@ -13,6 +13,7 @@ export const RULES = [
   "replicas-rejoin",
   "honest-status",
   "wait-replicas",
+  "invariants",
 ] as const;
 export type Rule = (typeof RULES)[number];
 

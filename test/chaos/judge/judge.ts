@@ -25,6 +25,8 @@ const JUDGES: Readonly<Record<Rule, (evidence: Evidence) => readonly Breach[]>> 
   "replicas-rejoin": judgeReplicasRejoin,
   "honest-status": judgeHonestStatus,
   "wait-replicas": judgeWaitReplicas,
+  invariants: ({ history: { brokenInvariant } }) =>
+    brokenInvariant ? [{ ...brokenInvariant, excuse: null }] : [],
 };
 
 /** What the clients suffered, whether or not a rule forbids it. Less is better. */

@@ -2,6 +2,7 @@
 import type { Role } from "../../chaos/history.js";
 import type { LabClient } from "../../chaos/lab.js";
 import type { Host, Wait } from "../../chaos/schedule.js";
+import type { Invariants } from "./invariants.js";
 import type { ClientSession } from "./redis-commands.js";
 import type { SimulatedRedis } from "./redis.js";
 
@@ -17,16 +18,19 @@ export function writesOf({ entries, hasDeletions }: SimulatedRedis, from = 0): r
 export class SimulatedClient implements LabClient {
   readonly #redis: SimulatedRedis;
   readonly #hostAt: (addr: string | null) => Host | null;
+  readonly #invariants: Invariants;
   #session: ClientSession | null = null;
   #isClosed = false;
   #failPending = (): void => undefined;
 
-  constructor(redis: SimulatedRedis, hostAt: (addr: string | null) => Host | null) {
+  constructor(redis: SimulatedRedis, hostAt: (addr: string | null) => Host | null, invariants: Invariants) {
+    this.#invariants = invariants;
     this.#redis = redis;
     this.#hostAt = hostAt;
   }
 
   append(id: number | null): Promise<void> {
+    if (id !== null) this.#invariants.onSend(id);
     return this.#request((reply, fail) =>
       this.#redis.write(id, (isAcknowledged) => (isAcknowledged ? reply() : fail())),
     );

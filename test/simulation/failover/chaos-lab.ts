@@ -1,10 +1,12 @@
-/** Plays the schedules of test/chaos/ in virtual time, on the real failover and fencing code. Only that judge applies here. */
+/** Plays the schedules of test/chaos/ in virtual time, on the real failover and fencing code. */
 import { nextTurn } from "../../../common/async/next-turn.js";
+import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import type { ControlContext } from "../../../coordinator/api/context.js";
 import { nodeProblems } from "../../../coordinator/api/status/problems/node-problems.js";
 import { primaryRecord } from "../../../coordinator/state/failover/primary.js";
 import { redisProblemHooks } from "../../../modules/redis/api/role-problems.js";
 import { NO_PROBLEMS } from "../../chaos/history.js";
+import type { History } from "../../chaos/history.js";
 import type { Lab, LabClient, LaunchOptions, Link, Operation, Run, StatusOutput } from "../../chaos/lab.js";
 import { play } from "../../chaos/play.js";
 import {
@@ -24,6 +26,7 @@ import { SimulatedClient, writesOf } from "./chaos-client.js";
 import { SimulatedOperator } from "./chaos-operator.js";
 import type { SimulatedCoordinator } from "./coordinator.js";
 import { SimulatedInstallation } from "./installation.js";
+import { Invariants, SAMPLE_EVERY_MS } from "./invariants.js";
 import { FailoverNetwork } from "./network.js";
 import type { SimulatedProcess } from "./process.js";
 import { WRITE_BYTES } from "./redis-replication.js";
@@ -52,16 +55,19 @@ export async function simulate(schedule: Schedule, onEvent?: EventHook): Promise
     await lab.clock.advance(STEP_MS);
     await nextTurn();
   }
-  return played;
+  const { history, log } = await played;
+  return { history: { ...history, brokenInvariant: lab.brokenInvariant }, log };
 }
 
 class SimulatedLab implements Lab {
   readonly manager = "clusterduck";
   readonly setup: Setup;
   readonly clock = new VirtualClock({ turns: 0 });
+  brokenInvariant: History["brokenInvariant"];
   readonly #layout: Layout;
   readonly #network: FailoverNetwork;
   readonly #installation: SimulatedInstallation;
+  readonly #invariants: Invariants;
   readonly #operator: SimulatedOperator;
   readonly #backups: (readonly number[])[] = [];
   readonly #log: string[] = [];
@@ -71,25 +77,28 @@ class SimulatedLab implements Lab {
     this.setup = setup;
     this.#layout = LAYOUTS[setup.layout];
     const { servers, coordinators } = this.#layout;
-    const ignore = (): void => undefined;
     this.#network = new FailoverNetwork(this.clock, seededRandom(seed));
+    this.#invariants = new Invariants({
+      network: this.#network,
+      installation: () => this.#installation,
+      policy: { ...CONFIG_DEFAULTS.failover, ...SETTINGS },
+      note: (who, what, detail) => {
+        this.#note(who, what, detail);
+        onEvent?.({ who, what }, this);
+      },
+      onViolation: ({ message }) => (this.brokenInvariant ??= { atMs: this.nowMs(), text: named(message) }),
+      isDisturbed: (redis) =>
+        !redis.process.isRunning ||
+        !this.#installation.agentOf(redis).process.isRunning ||
+        this.#network.blockedRedis.has(redis.host),
+    });
     this.#installation = new SimulatedInstallation({
       network: this.#network,
       addrs: servers.map(addrOf),
       zones: servers.map((host) => zoneOf(setup, host)),
       coordinatorHosts: coordinators.map(ipOf),
-      events: {
-        note: (who, what, detail) => {
-          this.#note(who, what, detail);
-          onEvent?.({ who, what }, this);
-        },
-        onChange: ignore,
-        onStart: ignore,
-        onWrite: ignore,
-        onRoleChange: ignore,
-        onCommand: ignore,
-        onFullSync: () => ({ onSent: ignore, onReceived: ignore }),
-      },
+      events: this.#invariants.events,
+      onLease: ({ redis }, response, atMs) => this.#invariants.onLease(redis, response, atMs),
       backUp: (redis, client) => this.#backUp(redis, client),
     });
     const firstStart = setup.primary === null ? { bootstrapExpect: servers.length } : {};
@@ -123,6 +132,12 @@ class SimulatedLab implements Lab {
       if (this.setup.primary === null) agent.awaitAssignment();
       agent.start();
     }
+    this.#sample();
+  }
+
+  #sample(): void {
+    this.clock.after(SAMPLE_EVERY_MS, () => this.#sample());
+    this.#invariants.sample();
   }
 
   #configure(host: Host): void {
@@ -168,7 +183,7 @@ class SimulatedLab implements Lab {
   }
 
   connect(host: Host): LabClient {
-    return new SimulatedClient(this.#redis(host), (addr) => this.#hostAt(addr));
+    return new SimulatedClient(this.#redis(host), (addr) => this.#hostAt(addr), this.#invariants);
   }
 
   /** The Sentinel port is modelled as the primary in that coordinator's state. */
@@ -218,7 +233,7 @@ class SimulatedLab implements Lab {
     this.signal(host, program, "SIGKILL");
     const redis = this.#redis(host);
     if (program === "redis") redis.start(options);
-    else if (program === "agent") this.#installation.agents.find((each) => each.redis === redis)?.start();
+    else if (program === "agent") this.#installation.agentOf(redis).start();
     else this.#coordinator(host).restart();
   }
 
@@ -315,10 +330,12 @@ class SimulatedLab implements Lab {
     const isReachable = (): boolean =>
       process.isRunning && !redis.isLoading && this.#network.reachesRedis(client.host, redis.host);
     const writes = isReachable() ? writesOf(redis) : null;
+    const entries = [...redis.entries];
     await client.sleep(BACKUP_MS);
     if (writes === null || !isReachable())
       throw new Error(`Cannot back up ${redis.addr}: the transfer failed`);
     this.#backups.push(writes);
+    this.#invariants.ledger.onBackup(entries);
     return { bytes: writes.length * WRITE_BYTES };
   }
 

@@ -1,24 +1,15 @@
-/**
- * Redis servers, their local agents and three coordinators, under faults of every kind. SEEDS=10000 runs more seeds;
- * SEED=7 replays one with its events: SEED=7 node --import tsx --test test/simulation/failover/failover.test.ts
- */
+/** The named scenarios: Redis servers, their local agents and three coordinators. TRACE=1 prints their events. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { after, test } from "node:test";
+import { after } from "node:test";
 
 import { quickIf } from "../../support/effort.js";
 import type { ScenarioResult } from "../../support/failover-scenarios-program.js";
 import { testProgram } from "../../support/test-program.js";
 import type { ScenarioTitle } from "./scenario.js";
 
-const seed = process.env["SEED"];
-if (seed === undefined) await defineScenarioTests();
-else
-  test(`seed ${seed} breaks no rule`, async () => {
-    const { runFailoverSeed } = await import("./run.js");
-    await runFailoverSeed(Number(seed), (line) => process.stdout.write(`${line}\n`));
-  });
+await defineScenarioTests();
 
 /** The scenarios run in a child process, because the async hooks of node:test slow down every promise. */
 async function defineScenarioTests(): Promise<void> {

@@ -30,7 +30,6 @@ export class FencingRules {
   >();
   #graceMs = LEASE_MS;
   #splitBrainSinceMs = Infinity;
-  splitBrainMaxMs = 0;
   /** The processes that were primaries when clusterduck promoted another server, and the time of that promotion. */
   readonly #replacedMs = new Map<SimulatedProcess, number>();
 
@@ -51,7 +50,6 @@ export class FencingRules {
     if (writable.length < 2) this.#splitBrainSinceMs = Infinity;
     else this.#splitBrainSinceMs = Math.min(this.#splitBrainSinceMs, nowMs());
     const splitBrainMs = nowMs() - this.#splitBrainSinceMs;
-    this.splitBrainMaxMs = Math.max(this.splitBrainMaxMs, splitBrainMs);
     must(
       splitBrainMs <= SPLIT_BRAIN_MAX_MS,
       "one primary takes writes",

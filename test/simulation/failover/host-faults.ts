@@ -6,7 +6,7 @@ import type { FailoverWorld } from "./world.js";
 export type EndFault = () => void;
 
 /** A killed pod keeps its network for this long, so its sockets are closed. */
-export const TEARDOWN_MS = 200;
+const TEARDOWN_MS = 200;
 
 /** Drops all packets between a host and `others`, by default all hosts. */
 export function partition(world: FailoverWorld, host: string, others = world.hosts): EndFault {

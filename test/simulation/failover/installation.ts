@@ -7,6 +7,8 @@ import type { LogFields, Logger } from "../../../common/logging/logger.js";
 import { VERSION } from "../../../common/version.js";
 import { encodeCommand } from "../../../coordinator/state/codec.js";
 import type { Command } from "../../../coordinator/state/commands.js";
+import { failoverInProgress } from "../../../coordinator/state/failover/failovers.js";
+import { primaryRecord } from "../../../coordinator/state/failover/primary.js";
 import { FEATURE_LEVEL } from "../../../coordinator/state/features.js";
 import { nodeOf } from "../../support/cluster-config.js";
 import { aCheck, aCluster } from "../../support/decision-fixtures.js";
@@ -34,7 +36,7 @@ export type InstallationOptions = Pick<SimulatedCoordinatorOptions, "backUp"> & 
   /** `note` also receives the programs' log events. */
   readonly events: RedisEvents;
   readonly onError?: (fields: LogFields) => void;
-  readonly onLease?: SimulatedAgentOptions["onLease"];
+  readonly onLease: SimulatedAgentOptions["onLease"];
 };
 
 export class SimulatedInstallation {
@@ -48,15 +50,7 @@ export class SimulatedInstallation {
 
   /** Starts every server as an empty primary, and the cluster with `failover: auto`. */
   constructor(options: InstallationOptions) {
-    const {
-      network,
-      addrs,
-      zones = [],
-      coordinatorHosts,
-      events,
-      backUp,
-      onLease = () => undefined,
-    } = options;
+    const { network, addrs, zones = [], coordinatorHosts, events, backUp, onLease } = options;
     this.#options = options;
     const servers = this.listeners;
     for (const addr of addrs) servers.set(addr, new SimulatedRedis(addr, network, servers, events));
@@ -99,6 +93,52 @@ export class SimulatedInstallation {
 
   get leader(): SimulatedCoordinator | undefined {
     return this.coordinators.find(({ member }) => member === this.tier.leader);
+  }
+
+  /** The state of the coordinator that has applied the most entries. It exists also without a leader. */
+  get state() {
+    return this.tier.members.reduce((a, b) => (b.state.index > a.state.index ? b : a)).state;
+  }
+
+  /** The cluster's current name. */
+  get cluster(): string {
+    const [node] = this.state.nodes.values();
+    return node?.cluster ?? CLUSTER;
+  }
+
+  get primaryRecord(): ReturnType<typeof primaryRecord> {
+    return primaryRecord(this.state, this.cluster);
+  }
+
+  /** Undefined until the coordinators have chosen the first primary. */
+  get committedPrimary(): SimulatedRedis | undefined {
+    const addr = this.primaryRecord?.to;
+    return this.servers.find((redis) => redis.addr === addr);
+  }
+
+  /** Why the cluster is not healthy yet. Empty if it is healthy. */
+  get unhealthyReason(): string {
+    const state = this.tier.leader?.state;
+    if (state === undefined) return "the coordinators have no leader";
+    const open = failoverInProgress(state, this.cluster);
+    if (open !== undefined) return `failover ${open.id} has not ended`;
+    const writable = this.servers.filter(({ takesWrites }) => takesWrites);
+    const [primary] = writable;
+    if (primary === undefined || writable.length > 1) return `${writable.length} servers take writes`;
+    const chosen = this.committedPrimary?.addr;
+    if (chosen !== primary.addr) return `${primary.addr} takes writes, and ${chosen} was chosen`;
+    // Chained replication is accepted.
+    const lost = this.servers.find(
+      (each) =>
+        each !== primary &&
+        !each.process.isDead &&
+        (each.link !== "connected" || each.replication.id !== primary.replication.id),
+    );
+    return lost === undefined ? "" : `${lost.addr} replicates from ${lost.primary} (${lost.link})`;
+  }
+
+  agentOf(redis: SimulatedRedis): SimulatedAgent {
+    return this.agents[this.servers.indexOf(redis)] as SimulatedAgent;
   }
 
   /** Appends a command to the log, also without a leader. */

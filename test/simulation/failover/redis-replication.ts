@@ -36,7 +36,6 @@ export interface ReplicationHost {
   readonly entries: RedisWrite[];
   readonly disk: RedisDisk;
   readonly isLoading: boolean;
-  readonly isLinkRejected: boolean;
   readonly syncDelayMs: number;
   readonly transferMs: number;
   readonly backlogBytes: number;
@@ -233,9 +232,9 @@ export class SimulatedReplication {
   // The replica's side.
 
   connect(): void {
-    const { network, host, peers, isLoading, isLinkRejected, nowMs } = this.server;
+    const { network, host, peers, isLoading, nowMs } = this.server;
     const target = peers.get(this.primary ?? "");
-    if (target === undefined || target === this.server || isLoading || isLinkRejected) return;
+    if (target === undefined || target === this.server || isLoading) return;
     const { up, down } = connectTcp(network, {
       client: host,
       server: target.host,

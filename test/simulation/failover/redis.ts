@@ -26,7 +26,7 @@ export type RedisEvents = {
 const HARMLESS_PAUSE_MS = 500;
 export const DETACHED = "127.0.0.1:0";
 /** Transfer time of a small dataset. */
-export const TRANSFER_MS = 100;
+const TRANSFER_MS = 100;
 const CRON_MS = 1_000;
 /** `shutdown-timeout`. */
 const SHUTDOWN_TIMEOUT_MS = 10_000;
@@ -61,8 +61,6 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   saveEveryMs = 60_000;
   /** The command line has `--replicaof 127.0.0.1 0`, which overrides the configuration file. */
   startsDetached = false;
-  /** Its connections to a primary fail immediately, as with a wrong `masterauth` or a rejecting firewall. */
-  isLinkRejected = false;
   /** INFO has the `errorstats` section, as since Redis 6.2. */
   hasErrorStats = true;
 

@@ -5,10 +5,13 @@ import type { FailoverPolicy } from "../../../common/config/schema/modules/failo
 import { killPod, raiseFirewall, together } from "./host-faults.js";
 import type { EndFault } from "./host-faults.js";
 import type { SimulatedRedis } from "./redis.js";
-import { setUpReplication } from "./run.js";
 import { FailoverWorld } from "./world.js";
 
 const LIMIT_MS = 30_000;
+/** Time for the cluster to become healthy. It covers Redis's `repl-timeout`. */
+const RECOVERY_TIMEOUT_MS = 120_000;
+/** Once all faults have ended, a primary accepts writes within this time plus one lease. */
+const WRITABLE_WITHIN_MS = 15_000;
 
 export type ThreeServers = readonly [SimulatedRedis, SimulatedRedis, SimulatedRedis];
 
@@ -19,9 +22,10 @@ export async function start(policy: Partial<FailoverPolicy> = {}): Promise<{
 }> {
   const world = new FailoverWorld(1);
   world.configure(policy);
-  await setUpReplication(world);
-  await world.run(3_000);
   const servers = world.servers as unknown as ThreeServers;
+  for (const each of servers.slice(1)) world.asStranger(each, "REPLICAOF", ...servers[0].addr.split(":"));
+  await runUntilHealthy(world, "at the start");
+  await world.run(3_000);
   return { world, servers, first: servers[0].entries[0]?.write ?? 0 };
 }
 
@@ -43,6 +47,20 @@ export async function runUntil(
     assert.ok(world.clock.monotonicMs() < limitMs, `timed out waiting for: ${String(condition)}`);
     await world.run(everyMs);
   }
+}
+
+/** Runs until one server accepts writes and all others replicate from it. No operator helps. */
+export async function runUntilHealthy(world: FailoverWorld, when: string): Promise<void> {
+  const startedMs = world.clock.monotonicMs();
+  let writableMs = startedMs;
+  do {
+    await world.run(200);
+    const nowMs = world.clock.monotonicMs();
+    const state = [world.unhealthyReason, ...world.problems].join("; ");
+    if (world.committedPrimary?.takesWrites === true) writableMs = nowMs;
+    assert.ok(nowMs - startedMs < RECOVERY_TIMEOUT_MS, `the cluster is not healthy ${when}: ${state}`);
+    assert.ok(nowMs - writableMs < WRITABLE_WITHIN_MS + world.downAfterMs, `no writes ${when}: ${state}`);
+  } while (world.unhealthyReason !== "");
 }
 
 /** A firewall resets all connections of the host. Redis and its agent then die behind it, so nothing shows the exit. */

@@ -8,38 +8,31 @@ import type { Random } from "../../../common/async/random.js";
 import { VirtualClock } from "../../support/virtual-clock.js";
 import type { FailoverProblem } from "../../../modules/redis/failover/view.js";
 import type { Command } from "../../../coordinator/state/commands.js";
-import { failoverInProgress } from "../../../coordinator/state/failover/failovers.js";
-import { failoverPolicyOf, primaryRecord } from "../../../coordinator/state/failover/primary.js";
-import { Trace } from "../raft/trace.js";
-import { must } from "../raft/violation.js";
+import { failoverPolicyOf } from "../../../coordinator/state/failover/primary.js";
 import type { SimulatedAgent } from "./agent.js";
 import type { SimulatedCoordinator } from "./coordinator.js";
-import { Exemptions } from "./exemptions.js";
 import { FailoverNetwork } from "./network.js";
-import { FencingRules } from "./fencing-rules.js";
+import { Invariants, SAMPLE_EVERY_MS } from "./invariants.js";
 import { CLUSTER, SimulatedInstallation } from "./installation.js";
 import type { FailoverMode } from "./installation.js";
 import type { SimulatedProcess } from "./process.js";
-import { OPERATOR, PromotionRules } from "./promotion-rules.js";
+import { OPERATOR } from "./promotion-rules.js";
 import type { ClientSession } from "./redis-commands.js";
 import { WRITE_BYTES } from "./redis-replication.js";
 import { SimulatedRedis } from "./redis.js";
 import type { RedisEvents } from "./redis.js";
 import type { TierModel } from "./tier-model.js";
-import { WriteLedger } from "./write-ledger.js";
 
 const ADDRS = ["10.0.0.1:6379", "10.0.0.2:6379", "10.0.0.3:6379"];
-const POLICY = CONFIG_DEFAULTS.failover;
-const SAMPLE_EVERY_MS = 100;
 /** `run` checks for a broken rule and yields to the event loop this often. */
 const STEP_MS = 500;
+const IS_TRACED = process.env["TRACE"] === "1";
 
 /** Three coordinators, three servers with a local agent each, and clients that write to any server that accepts it. */
 export class FailoverWorld {
   readonly clock = new VirtualClock({ turns: 0 });
   readonly random: Random;
   readonly network: FailoverNetwork;
-  readonly trace: Trace;
   readonly servers: readonly SimulatedRedis[];
   /** The server that has each address now. It may be a foreign one. */
   readonly listeners: Map<string, SimulatedRedis>;
@@ -47,63 +40,37 @@ export class FailoverWorld {
   readonly agents: readonly SimulatedAgent[];
   readonly tier: TierModel;
   readonly coordinators: readonly SimulatedCoordinator[];
-  readonly fencingRules: FencingRules;
-  readonly ledger: WriteLedger;
   readonly #installation: SimulatedInstallation;
-  readonly #exemptions = new Exemptions(this.clock, (redis) => this.agentOf(redis));
-  readonly #promotions: PromotionRules;
-  readonly #foreignRunIds = new Set<string | undefined>();
+  readonly #invariants: Invariants;
   /** Commands of the operator that wait for a leader. */
   readonly #commands: Command[] = [];
-  /** When each write was sent, by its number. */
-  readonly #sentMs = [0];
+  #writeCount = 0;
   /** Another tool manages the roles, so the rules do not apply. */
   #isLeftAlone = false;
   /** The commands with which coordinators and agents have changed a server. */
   readonly changes: string[] = [];
-  /** A stranger has changed a role since the cluster was last healthy. */
-  wasChangedByStranger = false;
   /** Every event that a coordinator or an agent has logged as an error. */
   readonly loggedErrors: LogFields[] = [];
   /** The first rule that was broken. */
   failure: Error | null = null;
   /** Mean interval between writes. */
   writeEveryMs = 40;
-  /** Probability that a backup fails, and that it is slow. */
-  backupFaultRate = 0;
   backups = 0;
-  /** Forced promotions by the operator. */
-  interventions = 0;
-  /** When the last fault that has been injected so far ends. */
-  faultsEndMs = 0;
-  /** By host: the number of active faults, and when the last one ended. */
-  readonly #disturbed = new Map<string, { readonly count: number; readonly endedMs: number }>();
 
-  constructor(seed: number, echo?: (line: string) => void) {
+  constructor(seed: number) {
     this.random = seededRandom(seed);
     this.network = new FailoverNetwork(this.clock, this.random);
-    this.trace = new Trace(echo);
-    this.fencingRules = new FencingRules({
-      nowMs: () => this.clock.monotonicMs(),
-      servers: () => this.servers,
-      agentOf: (redis) => this.agentOf(redis),
-    });
-    const servers = (): readonly SimulatedRedis[] => this.servers;
-    const exemptions = this.#exemptions;
-    this.ledger = new WriteLedger({ servers, exemptions, maxDiscardBytes: POLICY.maxDiscardBytes });
-    this.#promotions = new PromotionRules({
-      policy: POLICY,
-      ledger: this.ledger,
-      exemptions,
-      servers,
-      committedPrimary: () => this.committedPrimary,
-      steadySinceMs: ({ host }) => {
-        const { count = 0, endedMs = 0 } = this.#disturbed.get(host) ?? {};
-        const { leader } = this.tier;
-        if (count > 0 || leader === null || this.network.firewalls.has(host)) return this.clock.monotonicMs();
-        return Math.max(endedMs, this.network.uncutSinceMs(leader.id, host));
+    this.#invariants = new Invariants({
+      network: this.network,
+      installation: () => this.#installation,
+      policy: CONFIG_DEFAULTS.failover,
+      note: (who, what, detail) => {
+        if (IS_TRACED)
+          console.error(this.clock.monotonicMs().toFixed(1), who, what, JSON.stringify(detail ?? ""));
       },
-      underWay: () => failoverInProgress(this.state, CLUSTER),
+      onViolation: (violation) => {
+        if (!this.#isLeftAlone) this.failure ??= violation;
+      },
     });
     this.#installation = new SimulatedInstallation({
       network: this.network,
@@ -112,7 +79,7 @@ export class FailoverWorld {
       events: this.#redisEvents(),
       onError: (fields) => this.loggedErrors.push(fields),
       onLease: ({ redis }, response, requestedAtWorldMs) =>
-        this.#check(() => this.fencingRules.onLease(redis, response, requestedAtWorldMs)),
+        this.#invariants.onLease(redis, response, requestedAtWorldMs),
       backUp: (redis, client) => this.backUp(redis, client),
     });
     this.servers = this.#installation.servers;
@@ -127,17 +94,11 @@ export class FailoverWorld {
 
   /** Undefined until the coordinators have chosen the first primary. */
   get committedPrimary(): SimulatedRedis | undefined {
-    const addr = primaryRecord(this.state, CLUSTER)?.to;
-    return this.servers.find((redis) => redis.addr === addr);
+    return this.#installation.committedPrimary;
   }
 
   get downAfterMs(): number {
     return failoverPolicyOf(this.state, CLUSTER).downAfterMs;
-  }
-
-  /** The longest duration of most random faults. */
-  get faultMaxMs(): number {
-    return 7_000 + 1.5 * this.downAfterMs;
   }
 
   /** Why the leader waits for the operator. */
@@ -169,28 +130,22 @@ export class FailoverWorld {
 
   /** Starts another application's Redis at the address of a dead server. It has more keys than any of ours. */
   startForeignServer({ addr, exitedMs, nowMs }: SimulatedRedis, host: string): SimulatedRedis {
-    const forbid = (command: string): void =>
-      this.#check(() => must(false, "a foreign server is not changed", () => `${addr} got ${command}`));
-    const events: RedisEvents = {
-      ...this.#redisEvents(),
-      onCommand: (_redis, command) => forbid(command),
-      onRoleChange: () => forbid("REPLICAOF"),
-    };
-    const foreign = new SimulatedRedis(addr, this.network, this.listeners, events, host);
-    const entries = this.#sentMs.map((_, index) => ({ write: -1_000 - index }));
+    const foreign = new SimulatedRedis(
+      addr,
+      this.network,
+      this.listeners,
+      this.#invariants.foreignEvents,
+      host,
+    );
+    const entries = Array.from({ length: this.#writeCount + 1 }, (_, index) => ({ write: -1_000 - index }));
     Object.assign(foreign, { entries, exitedMs, startedMs: nowMs });
     this.listeners.set(addr, foreign);
-    this.#foreignRunIds.add(foreign.runId);
-    foreign.note("is a foreign server");
+    this.#invariants.distrust(foreign);
     return foreign;
   }
 
-  note(who: string, what: string, detail: unknown = null): void {
-    this.trace.add(this.clock.monotonicMs(), who, what, detail);
-  }
-
   agentOf(redis: SimulatedRedis): SimulatedAgent {
-    return this.agents[this.servers.indexOf(redis)] as SimulatedAgent;
+    return this.#installation.agentOf(redis);
   }
 
   /** @throws the first rule that was broken. */
@@ -202,12 +157,6 @@ export class FailoverWorld {
       await this.clock.advance(Math.min(STEP_MS, untilMs - this.clock.monotonicMs()));
       if (this.failure !== null) throw this.failure;
     }
-  }
-
-  /** Records the start or the end of a fault that affects a host. */
-  disturb(host: string, isOver: boolean): void {
-    const count = (this.#disturbed.get(host)?.count ?? 0) + (isOver ? -1 : 1);
-    this.#disturbed.set(host, { count, endedMs: this.clock.monotonicMs() });
   }
 
   /** Sends a command as a client that knows nothing of clusterduck. */
@@ -244,15 +193,14 @@ export class FailoverWorld {
     const { process } = redis;
     const isReachable = (): boolean =>
       process.isRunning && !redis.isLoading && network.connects(client?.host ?? redis.host, redis.host);
-    const entries = isReachable() && random() >= this.backupFaultRate ? [...redis.entries] : null;
-    const durationMs = 10 + random() * (random() < this.backupFaultRate ? 8_000 : 200);
+    const entries = isReachable() ? [...redis.entries] : null;
+    const durationMs = 10 + random() * 200;
     return new Promise((resolve, reject) => {
       (client ?? this.clock).after(durationMs, () => {
         const isSaved = entries !== null && isReachable();
-        this.note(redis.addr, isSaved ? "backed up" : "backup failed", entries?.length);
         if (!isSaved) return reject(new Error(`Cannot back up ${redis.addr}: the transfer failed`));
         this.backups++;
-        this.ledger.onBackup(entries);
+        this.#invariants.ledger.onBackup(entries);
         resolve({ keys: entries.length, bytes: entries.length * WRITE_BYTES });
       });
     });
@@ -262,110 +210,36 @@ export class FailoverWorld {
   promote(addr: string, { force = false } = {}): void {
     const { leader } = this.#installation;
     const request = { cluster: CLUSTER, addr };
-    this.note("operator", `promotes ${addr}`, { force });
-    leader?.failovers.promote(request, { by: OPERATOR, requestId: "" }, force).then(
-      (record) => this.note("operator", `${addr} is promoted`, record?.end),
-      (thrown: Error) => this.note("operator", `${addr} is not promoted`, thrown.message),
-    );
+    // A scenario checks the outcome on the servers.
+    leader?.failovers.promote(request, { by: OPERATOR, requestId: "" }, force).catch(() => undefined);
   }
 
-  /** Why the cluster is not healthy yet. Empty if it is healthy. */
   get unhealthyReason(): string {
-    const state = this.tier.leader?.state;
-    if (state === undefined) return "the coordinators have no leader";
-    const open = failoverInProgress(state, CLUSTER);
-    if (open !== undefined) return `failover ${open.id} has not ended`;
-    const writable = this.servers.filter(({ takesWrites }) => takesWrites);
-    const [primary] = writable;
-    if (primary === undefined || writable.length > 1) return `${writable.length} servers take writes`;
-    const chosen = this.committedPrimary?.addr;
-    if (chosen !== primary.addr) return `${primary.addr} takes writes, and ${chosen} was chosen`;
-    // Chained replication is accepted.
-    const lost = this.servers.find(
-      (each) =>
-        each !== primary &&
-        !each.process.isDead &&
-        (each.link !== "connected" || each.replication.id !== primary.replication.id),
-    );
-    return lost === undefined ? "" : `${lost.addr} replicates from ${lost.primary} (${lost.link})`;
+    return this.#installation.unhealthyReason;
   }
 
-  describe(): string {
-    const servers = this.servers.map(
-      ({ addr, primary, link, replication, process, activity, entries, disk }) =>
-        `${addr} ${process.isDead ? "dead" : (activity ?? "running")}, ${disk.persistence}, ` +
-        `${primary === null ? "primary" : `replica of ${primary} (${link})`}, ` +
-        `${entries.length} writes, offset ${replication.offset}`,
-    );
-    const agents = this.agents.map(({ id, state }) => `${id} ${state}`);
-    const members = this.tier.members.map(
-      ({ id, isLeader, term, process }) =>
-        `${id} ${process.isRunning ? "" : "away "}${isLeader ? "leads" : "follows"} in ${term}`,
-    );
-    return [...servers, ...agents, ...members].join("\n");
-  }
-
-  /** The state of the coordinator that has applied the most entries. It exists also without a leader. */
   get state() {
-    return this.tier.members.reduce((a, b) => (b.state.index > a.state.index ? b : a)).state;
+    return this.#installation.state;
   }
 
   #redisEvents(): RedisEvents {
-    const exemptions = this.#exemptions;
-    const onChange = (): void => this.#check(() => this.fencingRules.onChange());
+    const { events } = this.#invariants;
     return {
-      note: (who, what, detail) => this.note(who, what, detail),
-      onChange,
+      ...events,
       onCommand: (redis, command) => {
         this.changes.push(`${redis.addr}: ${command}`);
         redis.note(command);
       },
-      onStart: (redis) => exemptions.onStart(redis),
-      onWrite: (redis, entry) => {
-        this.ledger.onWrite(redis, entry);
-        this.#check(() => this.fencingRules.onWrite(redis, this.#sentMs[entry.write] ?? redis.nowMs));
-        onChange();
-      },
       onRoleChange: (redis, primary, session) => {
         if (session.isStranger !== true) this.changes.push(`${redis.addr}: REPLICAOF ${primary}`);
-        this.#check(() => this.#checkRoleChange(redis, primary, session));
-        exemptions.onRoleChange(redis, primary, session.isStranger === true);
-      },
-      onFullSync: (from, to) => {
-        const { run } = from;
-        const { onSent, onReceived } = this.ledger.watchFullSync(from, to);
-        return {
-          onSent,
-          onReceived: (entries) =>
-            this.#check(() => {
-              onReceived(entries);
-              if (from.run === run && this.servers.includes(from)) this.fencingRules.onFullSync(from, to);
-            }),
-        };
+        events.onRoleChange(redis, primary, session);
       },
     };
   }
 
-  #checkRoleChange(redis: SimulatedRedis, source: string | null, session: ClientSession): void {
-    const exemptions = this.#exemptions;
-    const { committedPrimary } = this;
-    // A command that the network delayed beyond its timeout was decided on an older state.
-    const isExempt =
-      session.isStranger === true || session.isAbandoned() || exemptions.isRacingStranger(redis);
-    const isPromotion = source === null && !isExempt;
-    // A stalled server may run an outdated command to resume just before the fence that follows it.
-    const isChosen = redis === committedPrimary || redis.addr === failoverInProgress(this.state, CLUSTER)?.to;
-    const replaced = this.servers.filter(
-      (other) =>
-        isPromotion && isChosen && other !== redis && other.isConfirmed && !exemptions.isSetByStranger(other),
-    );
-    this.fencingRules.onRoleChange(redis, replaced);
-    if (isPromotion) this.#promotions.onPromotion(redis);
-    if (session.isStranger === true) this.wasChangedByStranger = true;
-  }
-
   #newWrite(): number {
-    return this.#sentMs.push(this.clock.monotonicMs()) - 1;
+    this.#invariants.onSend(++this.#writeCount);
+    return this.#writeCount;
   }
 
   /** A local client of each server tries to write. */
@@ -380,26 +254,6 @@ export class FailoverWorld {
     const { leader } = this.tier;
     this.clock.after(SAMPLE_EVERY_MS, () => this.#sample());
     if (leader !== null) for (const command of this.#commands.splice(0)) this.#installation.execute(command);
-    const primary = this.committedPrimary;
-    if (primary === undefined) return;
-    const isReached = leader !== null && this.network.reachesRedis(leader.id, primary.host);
-    const isHealthy = this.unhealthyReason === "";
-    this.#promotions.sample(isReached ? leader.term : null);
-    if (isHealthy) this.#exemptions.onHealthy(primary);
-    if (isHealthy) this.wasChangedByStranger = false;
-    const isForeign = this.#foreignRunIds.has(primaryRecord(this.state, CLUSTER)?.replication?.runId);
-    this.#check(() =>
-      must(!isForeign, "a foreign server is not trusted", () => "it is the committed primary"),
-    );
-  }
-
-  #check(rule: () => void): void {
-    try {
-      rule();
-    } catch (thrown) {
-      if (this.#isLeftAlone) return;
-      if (this.failure === null) this.note("RULE", "broken", (thrown as Error).message);
-      this.failure ??= thrown as Error;
-    }
+    this.#invariants.sample();
   }
 }

@@ -19,16 +19,12 @@ export class WriteLedger {
   readonly #acknowledgedMs = new Map<number, number>();
   readonly #backedUp = new Set<number>();
   readonly #diverged = new Set<number>();
-  acknowledged = 0;
-  /** Full syncs that destroyed writes under an exemption. */
-  exemptLosses = 0;
 
   constructor(options: WriteLedgerOptions) {
     this.#options = options;
   }
 
   onWrite(redis: SimulatedRedis, { write }: RedisWrite): void {
-    this.acknowledged++;
     if (this.#options.exemptions.isSetByStranger(redis)) this.#diverged.add(write);
     if (!this.#options.exemptions.isUnattended(redis)) this.#acknowledgedMs.set(write, redis.nowMs);
   }
@@ -81,7 +77,6 @@ export class WriteLedger {
           "no acknowledged write is destroyed",
           () => `a full sync from ${from.addr} replaces the last copy of ${destroyed.length} on ${to.addr}`,
         );
-        this.exemptLosses++;
       },
     };
   }

@@ -5,9 +5,8 @@ import { HARMLESS_FAULTS, freezeLeader, runHarmless, stopCoordinators } from "..
 import { partition, powerOff, stallRedis, together } from "../host-faults.js";
 import { LASTING_FAULTS, PRESUME_DEAD_MS, patienceMs, runUntilReplaced } from "../lasting-faults.js";
 import type { SimulatedRedis } from "../redis.js";
-import { runUntilHealthy } from "../run.js";
 import { quickScenario, scenario } from "../scenario.js";
-import { assertHasWrite, runUntil, start, vanish } from "../scene.js";
+import { assertHasWrite, runUntil, runUntilHealthy, start, vanish } from "../scene.js";
 
 for (const [name, fault] of Object.entries(HARMLESS_FAULTS))
   scenario(`no client is interrupted when ${name}, also while a replica is down`, async () => {

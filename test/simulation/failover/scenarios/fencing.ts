@@ -4,9 +4,15 @@ import assert from "node:assert/strict";
 import { stopCoordinators } from "../harmless-faults.js";
 import { boot, killPod, partition, powerOff, reuseAddress, stallAgent, stallRedis } from "../host-faults.js";
 import { PRESUME_DEAD_MS, runUntilReplaced } from "../lasting-faults.js";
-import { runUntilHealthy } from "../run.js";
 import { quickScenario, scenario } from "../scenario.js";
-import { assertHasWrite, partitionFromCoordinators, runUntil, start, vanish } from "../scene.js";
+import {
+  assertHasWrite,
+  partitionFromCoordinators,
+  runUntil,
+  runUntilHealthy,
+  start,
+  vanish,
+} from "../scene.js";
 import type { FailoverWorld } from "../world.js";
 
 async function assertNoFailover(world: FailoverWorld, durationMs: number): Promise<void> {

@@ -5,9 +5,8 @@ import type { FailoverProblem } from "../../../../modules/redis/failover/view.js
 import { stopCoordinators } from "../harmless-faults.js";
 import { partition, powerOff, stallRedis } from "../host-faults.js";
 import type { SimulatedRedis } from "../redis.js";
-import { runUntilHealthy } from "../run.js";
 import { scenario } from "../scenario.js";
-import { assertHasWrite, runUntil, start, vanish } from "../scene.js";
+import { assertHasWrite, runUntil, runUntilHealthy, start, vanish } from "../scene.js";
 import type { FailoverWorld } from "../world.js";
 
 async function hintOf(world: FailoverWorld, pattern: RegExp): Promise<string> {

@@ -3,9 +3,8 @@ import assert from "node:assert/strict";
 
 import { killPod, partition, powerOff, raiseFirewall, stallAgent } from "../host-faults.js";
 import { runUntilReplaced } from "../lasting-faults.js";
-import { runUntilHealthy } from "../run.js";
 import { quickScenario, scenario } from "../scenario.js";
-import { assertHasWrite, start } from "../scene.js";
+import { assertHasWrite, runUntilHealthy, start } from "../scene.js";
 
 quickScenario("a primary that only its own host reaches is fenced and replaced", async () => {
   const { world, servers, first } = await start();
