@@ -34,6 +34,16 @@ for (const [name, fault] of Object.entries(LASTING_FAULTS))
     }
   });
 
+scenario("a primary that runs a script for less than busy_timeout is not replaced", async () => {
+  const { world, servers } = await start();
+
+  world.runScript(servers[0], 20_000);
+  await world.run(26_000);
+
+  assert.equal(world.committedPrimary, servers[0]);
+  assert.ok(servers[0].takesWrites);
+});
+
 scenario("the lease follows a down_after that is raised at run time", async () => {
   const { world, servers } = await start({ downAfterMs: 1_000 });
 

@@ -180,6 +180,20 @@ scenario(
   },
 );
 
+scenario("replicas that have copied a foreign server do not replace a primary that stays away", async () => {
+  const { world, servers } = await start();
+  const [old, ...others] = servers;
+  const ends = [stopCoordinators(world.coordinators), ...others.map((redis) => stallAgent(world, redis))];
+  reuseAddress(world, old, "name");
+  await world.run(4_000);
+  assert.ok(others.every(({ entries }) => entries.length > old.entries.length));
+
+  world.listeners.get(old.addr)?.crash();
+  for (const end of ends) end();
+
+  await assertNoFailover(world, 60_000);
+});
+
 quickScenario(
   "a lease that expires after the node's name has moved does not fence the foreign server",
   async () => {
