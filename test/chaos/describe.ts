@@ -72,6 +72,21 @@ function describeFault(fault: Fault): string {
       return `${kind === "shutdown" ? kind : "slow death"} of ${target}, Redis ${seconds(fault.leadMs)} after the others, ${details}`;
     case "block":
       return `block the Redis port of ${target}, ${details}`;
+    case "reject":
+      return `reset connections to ${fault.ports === "all" ? "all ports" : "the Redis port"} of ${target}, ${details}`;
+    case "disconnect":
+      return `CLIENT KILL on ${target}`;
+    case "resetStats":
+      return `CONFIG RESETSTAT on ${target}`;
+    case "packetLoss":
+      return `packet loss, ${details}`;
+    case "killPod":
+    case "diskStall":
+    case "script":
+    case "latency":
+    case "slowDisk":
+    case "backupFailure":
+      return `${kind.replace(/[A-Z]/, (letter) => ` ${letter.toLowerCase()}`)} on ${target}, ${details}`;
     case "deleteKeys":
       return fault.ttlMs === 0 ? "delete keys" : `keys expire in ${seconds(fault.ttlMs)}`;
     case "idle":

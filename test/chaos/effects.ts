@@ -6,6 +6,8 @@ import type { Fault, Host, Layout, Program, Setup, Target } from "./schedule.js"
 
 /** In a shutdown, Redis has this long to exit before the power goes. */
 const EXIT_MS = 500;
+/** A killed pod keeps its network for this long, so its sockets are closed. */
+const TEARDOWN_MS = 200;
 
 export type Roles = { readonly primary: Host; readonly leader: Host };
 
@@ -41,6 +43,11 @@ export function effectsOf(
       const peers = peersOf(hosts, resolve(fault.peers, setup, roles));
       return [...cuts(hosts, peers, fault.direction), ...minorityOf(setup, hosts, peers).map(hidden)];
     }
+    case "reject":
+      if (fault.ports === "redis") return effectsOf({ ...fault, kind: "block" }, { setup, manager }, roles);
+      return [...cuts(hosts, hostsOf(setup), "both"), ...hosts.map(hidden)];
+    case "script":
+      return hit("stalled", ["redis"]);
     case "block":
       return hosts
         .filter((host) => programsOn(setup, host).includes("redis"))
@@ -49,6 +56,8 @@ export function effectsOf(
       return hit("down", ["redis"]);
     case "shutdown":
     case "slowDeath":
+    case "killPod":
+    case "diskStall":
       return stagesOf(fault).flatMap((stage) => effectsOf(stage, { setup, manager }, roles));
     default:
       return hosts.map((host) => ({ state: fault.kind, host }));
@@ -57,7 +66,20 @@ export function effectsOf(
 
 /** The simple faults that a fault consists of. Each `delayMs` counts from its start. */
 export function stagesOf(fault: Fault): readonly Fault[] {
-  if (fault.kind !== "shutdown" && fault.kind !== "slowDeath") return [{ ...fault, delayMs: 0 }];
+  const first = { ...fault, delayMs: 0 };
+  if (fault.kind === "diskStall")
+    return [
+      { ...first, kind: "slowDisk" },
+      { ...first, kind: "stall", programs: ["redis"] },
+    ];
+  if (fault.kind === "killPod") {
+    const programs = ["redis", "agent", "coordinator"] as const;
+    return [
+      { ...first, kind: "crash", programs, isWiped: false, durationMs: 2 * TEARDOWN_MS },
+      { ...fault, kind: "powerLoss", delayMs: TEARDOWN_MS },
+    ];
+  }
+  if (fault.kind !== "shutdown" && fault.kind !== "slowDeath") return [first];
   const { target, after, leadMs, durationMs } = fault;
   const offMs = leadMs + (fault.kind === "shutdown" ? EXIT_MS : 0);
   // Each early stage outlasts the start of the power loss, so that no program runs in between.

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { stagesOf } from "./effects.js";
-import { FIRST_EVERYDAY_SEED, withEverydayFaults } from "./everyday-schedule.js";
+import { FIRST_EVERYDAY_SEED, FIRST_RARE_SEED, withEverydayFaults } from "./everyday-schedule.js";
 import { randomSchedule } from "./random-schedule.js";
 
 test("small seeds keep their schedules", () => {
@@ -21,6 +21,17 @@ test("large seeds have every kind of fault, faults that never heal, and min-repl
     new Set(schedules.filter(({ setup }) => setup.needsReplica).map(({ setup }) => setup.layout)),
     new Set(["three", "zones"]),
   );
+});
+
+test("only the seeds from 3,000,000 on have the rare kinds of faults", () => {
+  const countKinds = (firstSeed: number): number => {
+    const schedules = Array.from({ length: 200 }, (_, at) =>
+      withEverydayFaults(randomSchedule(firstSeed + at)),
+    );
+    return new Set(schedules.flatMap(({ faults }) => faults.map(({ kind }) => kind))).size;
+  };
+
+  assert.deepEqual([countKinds(FIRST_RARE_SEED - 200), countKinds(FIRST_RARE_SEED)], [18, 28]);
 });
 
 test("a host that shuts down loses its agent, then Redis, and then its power", () => {

@@ -1,5 +1,5 @@
 /** Everything that the judge may know about a run: what an operator and the clients saw. All times are on one clock. */
-import type { Action, Host, Program, Setup } from "./schedule.js";
+import type { Action, Host, Impairment, Program, Setup } from "./schedule.js";
 
 export type History = {
   readonly setup: Setup;
@@ -32,7 +32,8 @@ export type Effect =
   /** No other host reaches the Redis port. */
   | { readonly state: "blocked"; readonly host: Host }
   | { readonly state: "off" | "switchover" | "fullSync"; readonly host: Host }
-  | { readonly state: "deleteKeys" | "idle" | "drain" | "rename" | "reconfigure"; readonly host: Host };
+  | { readonly state: "deleteKeys" | "idle" | "drain" | "rename" | "reconfigure"; readonly host: Host }
+  | { readonly state: "disconnect" | "resetStats" | Impairment; readonly host: Host };
 
 /** A program is `down` until it has started again. */
 export type Disturbance = Effect & {

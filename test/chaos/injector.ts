@@ -1,8 +1,8 @@
 /** Applies faults to a lab. They overlap freely: a program or a link works again when its last fault has ended. */
 import type { Disturbance, Effect } from "./history.js";
 import type { Lab, Link, Operation } from "./lab.js";
-import { hostsOf, programsOn } from "./schedule.js";
-import type { Fault, Host, Program } from "./schedule.js";
+import { IMPAIRMENTS, hostsOf, programsOn } from "./schedule.js";
+import type { Fault, Host, Impairment, Program } from "./schedule.js";
 
 /** How long a starved program runs between two pauses. */
 const STARVED_RUN_MS = 40;
@@ -29,6 +29,8 @@ export class Injector {
   #isStopped = false;
   /** The links that are cut in the lab, as text. Null if a rebooted host has forgotten its rules. */
   #cuts: string | null = "";
+  /** The impairments in the lab, as text. */
+  #impairments = "[]";
   #applying: Promise<void> = Promise.resolve();
 
   constructor(lab: Lab) {
@@ -60,6 +62,10 @@ export class Injector {
     if (fault.kind === "switchover") return this.#record(active, () => lab.switchOver(host));
     if (fault.kind === "fullSync") return this.#record(active, () => lab.forceFullSync(host));
     if (fault.kind === "deleteKeys") return this.#record(active, () => lab.deleteKeys(host, fault.ttlMs));
+    if (fault.kind === "script")
+      return this.#record(active, () => lab.runScript(host, Number(fault.durationMs)));
+    if (fault.kind === "disconnect") return this.#record(active, () => lab.disconnect(host));
+    if (fault.kind === "resetStats") return this.#record(active, () => lab.resetStats(host));
     let retries = 0;
     const givesUp = (): boolean => healed.aborted && ++retries > LAST_RETRIES;
     if (fault.kind === "rename" || fault.kind === "reconfigure")
@@ -128,7 +134,9 @@ export class Injector {
     this.#applying = this.#applying.then(async () => {
       const effects = active.flatMap((each) => each.effects);
       await this.#applyPower(effects);
-      await this.#applyCuts(effects);
+      await this.#applyCuts(active);
+      const impaired = effects.filter(({ state }) => IMPAIRMENTS.includes(state as Impairment));
+      if (JSON.stringify(impaired) !== this.#impairments) await this.#impair(impaired);
       const { setup } = this.#lab;
       for (const host of hostsOf(setup))
         for (const program of programsOn(setup, host)) {
@@ -158,15 +166,24 @@ export class Injector {
     );
   }
 
-  async #applyCuts(effects: readonly Effect[]): Promise<void> {
-    const links = effects.flatMap((effect): Link[] => {
-      if (effect.state === "blocked")
-        return (["application", ...hostsOf(this.#lab.setup)] as const)
-          .filter((from) => from !== effect.host)
-          .map((from) => [from, effect.host, "redis"]);
-      if (effect.state === "hidden") return [["application", effect.host]];
-      return effect.state === "cut" ? [[effect.host, effect.to]] : [];
-    });
+  #impair(effects: readonly Effect[]): Promise<void> {
+    this.#impairments = JSON.stringify(effects);
+    return this.#lab.impair((kind) => effects.filter(({ state }) => state === kind).map(({ host }) => host));
+  }
+
+  async #applyCuts(active: readonly Active[]): Promise<void> {
+    const sourcesOf = (host: Host) =>
+      (["application", ...hostsOf(this.#lab.setup)] as const).filter((from) => from !== host);
+    const links = active.flatMap(({ fault, effects }) =>
+      effects.flatMap((effect): Link[] => {
+        const { state, host } = effect;
+        if (fault.kind === "reject")
+          return state === "cut" ? [] : sourcesOf(host).map((from) => [from, host, fault.ports, "reset"]);
+        if (state === "blocked") return sourcesOf(host).map((from) => [from, host, "redis"]);
+        if (state === "hidden") return [["application", host]];
+        return state === "cut" ? [[host, effect.to]] : [];
+      }),
+    );
     if (links.join() === this.#cuts) return;
     this.#cuts = links.join();
     await this.#lab.cut(links);

@@ -1,8 +1,13 @@
 /** The installation that a schedule is played on: real servers in `real/`, or test/simulation/failover/chaos-lab.ts. */
 import type { History, Role, Status } from "./history.js";
-import type { Host, Program, Setup, Wait } from "./schedule.js";
+import type { Host, Impairment, Program, Setup, Wait } from "./schedule.js";
 
-export type Link = readonly [from: Host | "application", to: Host, onlyPort?: "redis"];
+export type Link = readonly [
+  from: Host | "application",
+  to: Host,
+  ports?: "redis" | "all",
+  response?: "reset",
+];
 
 /** A command of the operator. Sentinel needs none of them. */
 export type Operation =
@@ -43,12 +48,19 @@ export interface Lab {
   powerOff(host: Host): Promise<void>;
   /** Launches nothing. */
   powerOn(host: Host): Promise<void>;
-  /** Drops the packets on exactly these links. */
+  /** Drops or rejects the packets on exactly these links. */
   cut(links: readonly Link[]): Promise<void>;
+  /** Replaces the impairments. `hosts` returns those that have one. */
+  impair(hosts: (impairment: Impairment) => readonly Host[]): Promise<void>;
   /** Resolves when the operator's command has succeeded or failed. */
   switchOver(to: Host): Promise<void>;
   forceFullSync(primary: Host): Promise<void>;
   deleteKeys(primary: Host, ttlMs: number): Promise<void>;
+  /** Resolves after `durationMs`. */
+  runScript(host: Host, durationMs: number): Promise<void>;
+  /** Spares the clients on the server's own host that `connect` has returned. */
+  disconnect(host: Host): Promise<void>;
+  resetStats(host: Host): Promise<void>;
   /** Resolves with whether the command has succeeded. */
   operate(operation: Operation): Promise<boolean>;
 

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 
-import { FIRST_EVERYDAY_SEED, withEverydayFaults } from "./everyday-schedule.js";
+import { FIRST_RARE_SEED, withEverydayFaults } from "./everyday-schedule.js";
 import { randomSchedule } from "./random-schedule.js";
 import { withOnly } from "./schedule.js";
 import type { Schedule, Shrinkable, Wait } from "./schedule.js";
@@ -136,7 +136,7 @@ function builtCheckout(path: string): string {
 }
 
 function newSeeds(countText: string): readonly number[] {
-  const first = randomInt(FIRST_EVERYDAY_SEED, SEED_MAX - SCHEDULES_MAX);
+  const first = randomInt(FIRST_RARE_SEED, SEED_MAX - SCHEDULES_MAX);
   return Array.from({ length: wholeNumber("count", countText, SCHEDULES_MAX) }, (_, at) => first + at);
 }
 

@@ -116,7 +116,29 @@ export type Action =
   /** The server is stopped and `nodes remove` runs. At the end an empty, fenced server starts there, and `nodes add` runs. */
   | { readonly kind: "remove" }
   /** `config apply` with another name for the cluster, or with settings that no rule depends on. */
-  | { readonly kind: "rename" | "reconfigure" };
+  | { readonly kind: "rename" | "reconfigure" }
+  /** The target's firewall responds with a reset to the packets from other hosts, either to the Redis port or to all ports. */
+  | { readonly kind: "reject"; readonly ports: "redis" | "all" }
+  /** All programs are killed, and the host loses power just after their connections were closed. */
+  | { readonly kind: "killPod" }
+  /** Redis waits for its disk. On real servers it gets SIGSTOP. */
+  | { readonly kind: "diskStall" }
+  /** A script that does not write keeps Redis busy. */
+  | { readonly kind: "script" }
+  /** `CLIENT KILL` for the TCP connections other than replication, and `CONFIG RESETSTAT`. */
+  | { readonly kind: "disconnect" | "resetStats" }
+  | { readonly kind: Impairment };
+
+/**
+ * A host keeps working, but badly. Real servers have only `packetLoss`.
+ * - `packetLoss`: 5% of the packets between all hosts are lost.
+ * - `latency`: the host's packets take 40 ms longer.
+ * - `slowDisk`: the agent needs 1.5 s to save its state, and a snapshot for a replica takes at least 3 s.
+ * - `backupFailure`: backups of the server fail.
+ */
+export const IMPAIRMENTS = ["packetLoss", "latency", "slowDisk", "backupFailure"] as const;
+export type Impairment = (typeof IMPAIRMENTS)[number];
+export const PACKET_LOSS_PERCENT = 5;
 
 export type Fault = Action & {
   readonly target: Target;

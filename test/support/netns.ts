@@ -9,8 +9,16 @@ import { setTimeout as delay } from "node:timers/promises";
 
 /** The packets to drop. All others are delivered. */
 export type NetworkFaults = {
-  /** One-way partitions: packets from the first host to the second are dropped, or only those to these TCP ports. */
-  readonly cuts: readonly (readonly [from: string, to: string, ports?: readonly number[]])[];
+  /**
+   * One-way partitions: packets from the first host to the second are dropped, or only those to these TCP ports.
+   * With `reset`, the firewall responds to them with a TCP reset.
+   */
+  readonly cuts: readonly (readonly [
+    from: string,
+    to: string,
+    ports?: readonly number[] | undefined,
+    response?: "reset" | undefined,
+  ])[];
   /** Random packet loss between hosts, from 0 to 100. */
   readonly lossPercent: number;
   /** Hosts whose firewall answers every TCP packet from the other hosts with a reset. */
@@ -39,6 +47,7 @@ export type Network = {
   readonly close: () => Promise<void>;
 };
 
+const RESET = "meta l4proto tcp reject with tcp reset";
 const PREFIX = "duck-";
 const NAMESPACES = "/var/run/netns";
 /** Reserved for network benchmarks (RFC 2544), so it does not overlap a real network. */
@@ -132,7 +141,10 @@ async function buildNetwork(hosts: readonly string[]): Promise<Network> {
           const peers = hosts.filter((other) => other !== host).map(addressOf);
           const blocked = cuts
             .filter(([, to]) => to === host)
-            .map(([from, , ports]) => addressOf(from) + (ports ? ` tcp dport { ${ports.join(", ")} }` : ""));
+            .map(([from, , ports, response]) => {
+              const match = addressOf(from) + (ports ? ` tcp dport { ${ports.join(", ")} }` : "");
+              return `${match} ${response === "reset" ? RESET : "drop"}`;
+            });
           return run(
             [...["ip", "netns", "exec", namespaceOf(host)], "nft", "-f", "-"],
             rulesFor(peers, blocked, lossPercent, resetting.includes(host)),
@@ -162,8 +174,8 @@ function rulesFor(
   resets = false,
 ): string {
   const drops = [
-    ...(resets ? [`ip saddr { ${peers.join(", ")} } meta l4proto tcp reject with tcp reset`] : []),
-    ...blocked.map((match) => `ip saddr ${match} drop`),
+    ...(resets ? [`ip saddr { ${peers.join(", ")} } ${RESET}`] : []),
+    ...blocked.map((rule) => `ip saddr ${rule}`),
     ...(lossPercent > 0
       ? [`ip saddr { ${peers.join(", ")} } numgen random mod 1000 < ${Math.round(lossPercent * 10)} drop`]
       : []),

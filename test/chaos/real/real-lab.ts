@@ -13,8 +13,8 @@ import type { CleanupContext, Service } from "../../support/redis-hosts.js";
 import { until } from "../../support/until.js";
 import type { Lab, LabClient, LaunchOptions, Link, Operation, Run, StatusOutput } from "../lab.js";
 import { play } from "../play.js";
-import { LAYOUTS, hostsOf } from "../schedule.js";
-import type { Host, Layout, Program, Schedule, Setup } from "../schedule.js";
+import { LAYOUTS, PACKET_LOSS_PERCENT, hostsOf } from "../schedule.js";
+import type { Host, Impairment, Layout, Program, Schedule, Setup } from "../schedule.js";
 import { readBackups } from "./backups.js";
 import { RealClient } from "./client.js";
 import { startClusterduck, startSentinel } from "./managers.js";
@@ -25,6 +25,8 @@ import { RealServer } from "./server.js";
 const FSYNC_EVERY_MS = 1_000;
 /** The first command to a server that hangs would hold up the schedule. */
 const COMMAND_TIMEOUT_MS = 1_000;
+/** It ends at a fixed time, so a server that was stalled does not stay busy after the fault. */
+const BUSY_SCRIPT = `repeat local now = redis.call("TIME") until now[1] * 1000 + now[2] / 1000 >= tonumber(ARGV[1])`;
 
 type Parts = {
   readonly context: CleanupContext;
@@ -85,6 +87,7 @@ class RealLab implements Lab {
   readonly #originMs = performance.now();
   /** The writes that `WAITAOF` was sent for. */
   readonly #awaited = new Set<number>();
+  #networkFaults = NO_NETWORK_FAULTS;
 
   constructor(setup: Setup, manager: Lab["manager"], parts: Parts) {
     this.setup = setup;
@@ -172,12 +175,22 @@ class RealLab implements Lab {
 
   cut(links: readonly Link[]): Promise<void> {
     // The operator's commands come from the application's address, and must still arrive.
-    const cuts = links.map(([from, to, onlyPort]): NetworkFaults["cuts"][number] => {
+    const cuts = links.map(([from, to, ports, response]): NetworkFaults["cuts"][number] => {
       const source = from === "application" ? TEST_HOST : from;
-      if (onlyPort === "redis") return [source, to, [REDIS_PORT]];
-      return from === "application" ? [source, to, [REDIS_PORT, SENTINEL_PORT]] : [source, to];
+      if (ports === "redis") return [source, to, [REDIS_PORT], response];
+      return [source, to, from === "application" ? [REDIS_PORT, SENTINEL_PORT] : undefined, response];
     });
-    return this.#parts.network.become({ ...NO_NETWORK_FAULTS, cuts });
+    // The first rule that matches applies, and a packet that is dropped gets no reset.
+    return this.#change({ cuts: cuts.toSorted((left, right) => Number(!!left[3]) - Number(!!right[3])) });
+  }
+
+  impair(hosts: (impairment: Impairment) => readonly Host[]): Promise<void> {
+    return this.#change({ lossPercent: hosts("packetLoss").length > 0 ? PACKET_LOSS_PERCENT : 0 });
+  }
+
+  #change(faults: Partial<NetworkFaults>): Promise<void> {
+    this.#networkFaults = { ...this.#networkFaults, ...faults };
+    return this.#parts.network.become(this.#networkFaults);
   }
 
   switchOver(to: Host): Promise<void> {
@@ -190,6 +203,24 @@ class RealLab implements Lab {
 
   async deleteKeys(primary: Host, ttlMs: number): Promise<void> {
     await Promise.race([this.#parts.servers.get(primary)?.expireKeys(ttlMs), delay(COMMAND_TIMEOUT_MS)]);
+  }
+
+  runScript(host: Host, durationMs: number): Promise<void> {
+    void this.#host(host).call("EVAL", BUSY_SCRIPT, "0", String(Date.now() + durationMs));
+    return this.sleep(durationMs);
+  }
+
+  /** The clients of `connect` use the Unix socket. */
+  async disconnect(host: Host): Promise<void> {
+    const server = this.#host(host);
+    await Promise.race([
+      server.call("CLIENT", "KILL", "TYPE", "normal", "LADDR", server.addr),
+      delay(COMMAND_TIMEOUT_MS),
+    ]);
+  }
+
+  async resetStats(host: Host): Promise<void> {
+    await Promise.race([this.#host(host).call("CONFIG", "RESETSTAT"), delay(COMMAND_TIMEOUT_MS)]);
   }
 
   operate(operation: Operation): Promise<boolean> {

@@ -73,6 +73,7 @@ export class SimulatedClient implements LabClient {
   #connect(): ClientSession {
     const session: ClientSession = {
       run: this.#redis.run,
+      usesUnixSocket: true,
       isBlocked: false,
       queue: [],
       reply: () => undefined,

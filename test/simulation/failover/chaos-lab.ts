@@ -7,21 +7,24 @@ import { primaryRecord } from "../../../coordinator/state/failover/primary.js";
 import { redisProblemHooks } from "../../../modules/redis/api/role-problems.js";
 import { NO_PROBLEMS } from "../../chaos/history.js";
 import type { History } from "../../chaos/history.js";
+import { LIMITS } from "../../chaos/judge/limits.js";
 import type { Lab, LabClient, LaunchOptions, Link, Operation, Run, StatusOutput } from "../../chaos/lab.js";
 import { play } from "../../chaos/play.js";
 import {
   LAYOUTS,
   MIN_REPLICAS_LAG_MS,
+  PACKET_LOSS_PERCENT,
   SAVE_EVERY_MS,
   SETTINGS,
   programsOn,
   waitOf,
   zoneOf,
 } from "../../chaos/schedule.js";
-import type { Host, Layout, Program, Schedule, Setup } from "../../chaos/schedule.js";
+import type { Host, Impairment, Layout, Program, Schedule, Setup } from "../../chaos/schedule.js";
 import { runningModules } from "../../support/running-modules.js";
 import { seededRandom } from "../../support/seeded-random.js";
 import { VirtualClock } from "../../support/virtual-clock.js";
+import { SAVE_MS } from "./agent.js";
 import { SimulatedClient, writesOf } from "./chaos-client.js";
 import { SimulatedOperator } from "./chaos-operator.js";
 import type { SimulatedCoordinator } from "./coordinator.js";
@@ -36,6 +39,8 @@ import type { SimulatedRedis } from "./redis.js";
 /** The durations that the real lab's dataset and settings lead to. */
 const TRANSFER_MS = 1_000;
 const BACKUP_MS = 500;
+const SLOW_DISK = { saveMs: 1_500, transferMs: 3_000 };
+const LATENCY_MS = 40;
 /** Time for the leader to make the replicas promotable. */
 const SETTLE_MS = 3_000;
 const STEP_MS = 1_000;
@@ -71,7 +76,10 @@ class SimulatedLab implements Lab {
   readonly #operator: SimulatedOperator;
   readonly #backups: (readonly number[])[] = [];
   readonly #log: string[] = [];
+  /** When the application last wrote. */
+  #servedMs = 0;
   #cuts: readonly Link[] = [];
+  #has = (_redis: SimulatedRedis, _impairment: Impairment): boolean => false;
 
   constructor({ seed, setup }: Schedule, onEvent?: EventHook) {
     this.setup = setup;
@@ -87,10 +95,13 @@ class SimulatedLab implements Lab {
         onEvent?.({ who, what }, this);
       },
       onViolation: ({ message }) => (this.brokenInvariant ??= { atMs: this.nowMs(), text: named(message) }),
+      hasWaitedForData: () =>
+        this.nowMs() - this.#servedMs >= this.#operator.intent.busyTimeoutMs - LIMITS.reactionMs,
       isDisturbed: (redis) =>
-        !redis.process.isRunning ||
+        (!redis.process.isRunning && redis.activity !== "busy") ||
         !this.#installation.agentOf(redis).process.isRunning ||
-        this.#network.blockedRedis.has(redis.host),
+        this.#network.blockedRedis.has(redis.host) ||
+        this.#network.firewalls.has(redis.host),
     });
     this.#installation = new SimulatedInstallation({
       network: this.#network,
@@ -189,7 +200,7 @@ class SimulatedLab implements Lab {
   /** The Sentinel port is modelled as the primary in that coordinator's state. */
   async findPrimary(host: Host, timeoutMs: number): Promise<Host | null> {
     const { process, state } = this.#coordinator(host).member;
-    if (!this.#network.connects(APPLICATION, ipOf(host)) || process.activity !== null)
+    if (!this.#network.talks(APPLICATION, ipOf(host)) || process.activity !== null)
       return this.sleep(timeoutMs).then(() => null);
     const [{ cluster } = { cluster: "" }] = state.nodes.values();
     return process.isDead ? null : this.#hostAt(primaryRecord(state, cluster)?.to);
@@ -200,7 +211,9 @@ class SimulatedLab implements Lab {
     const isSilent = (): boolean =>
       !this.#network.reachesRedis(APPLICATION, redis.host) || redis.activity !== null || redis.isPaused;
     if (isSilent()) await this.sleep(timeoutMs);
-    return !isSilent() && redis.takesWrites;
+    const isServed = !isSilent() && redis.takesWrites;
+    if (isServed) this.#servedMs = this.nowMs();
+    return isServed;
   }
 
   leader(): Host {
@@ -219,7 +232,8 @@ class SimulatedLab implements Lab {
     const agent = this.#installation.agents.find((each) => each.redis === redis);
     const { process } =
       program === "redis" ? redis : program === "agent" && agent ? agent : this.#coordinator(host).member;
-    if (signal === "SIGSTOP") process.freeze();
+    if (signal === "SIGSTOP")
+      process.freeze(program === "redis" && this.#has(redis, "slowDisk") ? "stuck" : "stopped");
     else if (signal === "SIGCONT") {
       process.wake();
       if (program === "coordinator") this.#installation.tier.exchangeHeartbeats();
@@ -250,12 +264,43 @@ class SimulatedLab implements Lab {
 
   async cut(links: readonly Link[]): Promise<void> {
     const network = this.#network;
-    const cuts = links.filter(([, , onlyPort]) => onlyPort === undefined);
+    const cuts = links.filter(([, , ports]) => ports === undefined);
     for (const [from, to] of cuts) network.cut(ipOf(from), ipOf(to));
     for (const [from, to] of this.#cuts) network.restore(ipOf(from), ipOf(to));
     this.#cuts = cuts;
     network.blockedRedis.clear();
-    for (const [, to, onlyPort] of links) if (onlyPort === "redis") network.blockedRedis.add(ipOf(to));
+    network.firewalls.clear();
+    for (const [, to, ports, response] of links) {
+      if (ports === undefined) continue;
+      if (response === undefined) network.blockedRedis.add(ipOf(to));
+      else if (network.firewalls.get(ipOf(to)) !== "all") network.firewalls.set(ipOf(to), ports);
+    }
+  }
+
+  async impair(hosts: (impairment: Impairment) => readonly Host[]): Promise<void> {
+    this.#has = (redis, impairment) => hosts(impairment).some((host) => ipOf(host) === redis.host);
+    this.#network.lossRate = hosts("packetLoss").length > 0 ? PACKET_LOSS_PERCENT / 100 : 0;
+    for (const agent of this.#installation.agents) {
+      const { redis } = agent;
+      this.#network.distancesMs.set(redis.host, this.#has(redis, "latency") ? LATENCY_MS : 0);
+      agent.saveMs = this.#has(redis, "slowDisk") ? SLOW_DISK.saveMs : SAVE_MS;
+      redis.transferMs = this.#has(redis, "slowDisk") ? SLOW_DISK.transferMs : TRANSFER_MS;
+    }
+  }
+
+  runScript(host: Host, durationMs: number): Promise<void> {
+    this.#redis(host).runScript(null, durationMs);
+    return this.sleep(durationMs);
+  }
+
+  async disconnect(host: Host): Promise<void> {
+    const redis = this.#redis(host);
+    redis.process.run(() => redis.closeTcpConnections());
+  }
+
+  async resetStats(host: Host): Promise<void> {
+    const redis = this.#redis(host);
+    redis.process.run(() => Object.assign(redis.stats, { commands: 1, protocolErrors: 0 }));
   }
 
   async switchOver(to: Host): Promise<void> {
@@ -287,7 +332,7 @@ class SimulatedLab implements Lab {
     const { member, failovers } = this.#installation.leader ?? this.#coordinator(host);
     const { leader, members } = this.#installation.tier;
     const isMissing = ({ id, process }: typeof member): boolean =>
-      !process.isRunning || leader === null || !this.#network.connects(leader.id, id);
+      !process.isRunning || leader === null || !this.#network.talks(leader.id, id);
     const hasLostAgent = [...member.state.agents.values()].some(({ state }) => state === "lost");
     const context = {
       replica: member.replica,
@@ -332,7 +377,7 @@ class SimulatedLab implements Lab {
     const writes = isReachable() ? writesOf(redis) : null;
     const entries = [...redis.entries];
     await client.sleep(BACKUP_MS);
-    if (writes === null || !isReachable())
+    if (writes === null || !isReachable() || this.#has(redis, "backupFailure"))
       throw new Error(`Cannot back up ${redis.addr}: the transfer failed`);
     this.#backups.push(writes);
     this.#invariants.ledger.onBackup(entries);

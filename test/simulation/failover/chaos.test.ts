@@ -19,6 +19,7 @@ const BUGS = [
   ["last-copy", "a diverged dataset is overwritten"],
   ["no-refusal", "the lease ignores down_after"],
   ["writable-in-time", "no replica is eligible"],
+  ["invariants", "the leader does not wait for a lease to expire"],
   ["honest-status", "status ignores the nodes"],
 ] as const;
 
@@ -80,9 +81,9 @@ test("simulated clients write, confirm and fail over without a violation", async
 });
 
 longTest("random schedules violate no rule", async (t) => {
-  const output = await simulate(t, thisTree, "1-35,1000001-1000010");
+  const output = await simulate(t, thisTree, "1-35,1000001-1000010,3000040-3000069");
 
-  assert.match(output, /^Schedules +45$/m);
+  assert.match(output, /^Schedules +75$/m);
   assert.deepEqual(violationsIn(output), [], output);
 });
 

@@ -154,8 +154,7 @@ export class SimulatedCoordinator {
     const leader = coordinatorOf(leaderId);
     const untilMs = network.clock.monotonicMs() + RELAY_TIMEOUT_MS;
     const send = (to: SimulatedProcess, deliver: () => void): void => {
-      if (network.connects(member.id, leaderId))
-        to.after(0.1 + network.random() * network.maxDelayMs, deliver);
+      if (network.talks(member.id, leaderId)) to.after(0.1 + network.random() * network.maxDelayMs, deliver);
       else if (network.clock.monotonicMs() < untilMs) network.clock.after(TICK_MS, () => send(to, deliver));
     };
     return new Promise((resolve) => {

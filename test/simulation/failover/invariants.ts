@@ -8,13 +8,14 @@ import { FencingRules } from "./fencing-rules.js";
 import type { SimulatedInstallation } from "./installation.js";
 import type { FailoverNetwork } from "./network.js";
 import { PromotionRules } from "./promotion-rules.js";
+import type { PromotionRulesOptions } from "./promotion-rules.js";
 import type { ClientSession } from "./redis-commands.js";
 import type { RedisEvents, SimulatedRedis } from "./redis.js";
 import { WriteLedger } from "./write-ledger.js";
 
 export const SAMPLE_EVERY_MS = 100;
 
-type InvariantsOptions = {
+type InvariantsOptions = Pick<PromotionRulesOptions, "hasWaitedForData"> & {
   readonly network: FailoverNetwork;
   readonly installation: () => SimulatedInstallation;
   readonly policy: FailoverPolicy;
@@ -46,6 +47,7 @@ export class Invariants {
     this.ledger = new WriteLedger({ servers, exemptions, maxDiscardBytes: policy.maxDiscardBytes });
     this.#promotions = new PromotionRules({
       policy,
+      hasWaitedForData: options.hasWaitedForData,
       ledger: this.ledger,
       exemptions,
       servers,
@@ -119,7 +121,9 @@ export class Invariants {
     for (const redis of servers) if (isDisturbed?.(redis)) this.#disturbedMs.set(redis, redis.nowMs);
     if (primary === undefined) return;
     const { leader } = tier;
-    const isReached = leader !== null && network.reachesRedis(leader.id, primary.host);
+    // A primary that only its own host reaches has failed, even if the leader runs there.
+    const isOpen = !network.blockedRedis.has(primary.host) && !network.firewalls.has(primary.host);
+    const isReached = leader !== null && isOpen && network.reachesRedis(leader.id, primary.host);
     this.#promotions.sample(isReached ? leader.term : null);
     if (installation.unhealthyReason === "") this.#exemptions.onHealthy(primary);
     const isForeign = this.#foreignRunIds.has(installation.primaryRecord?.replication?.runId);

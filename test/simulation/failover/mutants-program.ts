@@ -1,12 +1,10 @@
 /**
- * Shows that the simulation detects bugs: puts one at a time into a copy of the tree, and runs the scenarios and seeds until
+ * Shows that the named scenarios detect bugs: puts one at a time into a copy of the tree, and runs the scenarios until
  * one fails. Prints a line for each: node --import tsx test/simulation/failover/mutants-program.ts
- * Exits with 1 if a bug survives. MUTANT_SEEDS: seeds to try, default 300.
+ * Exits with 1 if a bug survives.
  */
 import { withMutatedTree, runNode } from "../mutant-tree.js";
 import { MUTANTS, mutate } from "./mutants.js";
-
-process.env["SEEDS"] = process.env["MUTANT_SEEDS"] ?? "300";
 
 for (const mutant of MUTANTS) {
   const [name] = mutant;
@@ -17,9 +15,5 @@ for (const mutant of MUTANTS) {
 
 async function hunt(folder: string): Promise<string | null> {
   const output = await runNode(folder, ["test/support/failover-scenarios-program.ts"]);
-  const { failed, failure = "" } = JSON.parse(output) as {
-    readonly failed?: string;
-    readonly failure?: string;
-  };
-  return failed === undefined ? null : `${failed} ${/SEED=\d+/.exec(failure)?.[0] ?? ""}`;
+  return (JSON.parse(output) as { readonly failed?: string }).failed ?? null;
 }

@@ -73,6 +73,11 @@ export class FailoverNetwork {
     return this.carries(one, other) && this.carries(other, one);
   }
 
+  /** Whether coordinators on these hosts can exchange messages. */
+  talks(one: string, other: string): boolean {
+    return this.isOpen(one, other, "other") && this.isOpen(other, one, "other");
+  }
+
   rejects(from: string, to: string, packet: Packet): boolean {
     const firewall = from === to ? undefined : this.firewalls.get(to);
     return firewall === "all" || firewall === packet || (firewall === "redis" && packet !== "other");

@@ -22,6 +22,8 @@ export type PromotionRulesOptions = {
   readonly underWay: () => FailoverRecord | undefined;
   /** Since when no fault has kept the leader from reaching a server or its agent. */
   readonly steadySinceMs: (redis: SimulatedRedis) => number;
+  /** The wait for missing data has ended, so a dataset of unknown age may be promoted. Without this, it never ends. */
+  readonly hasWaitedForData?: (() => boolean) | undefined;
 };
 
 /** The primary's data when a leader last sampled it. */
@@ -73,7 +75,7 @@ export class PromotionRules {
     this.#options.ledger.onPromotion(candidate);
     if (former === undefined || former === candidate || change?.by === OPERATOR) return;
     this.#checkBusy(candidate, former);
-    this.#checkEligible(candidate, former, sample);
+    if (this.#options.hasWaitedForData?.() !== true) this.#checkEligible(candidate, former, sample);
   }
 
   #checkSwitchover(candidate: SimulatedRedis, former: SimulatedRedis): void {

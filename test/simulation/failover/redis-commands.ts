@@ -10,6 +10,7 @@ export type ClientSession = {
   readonly run: number;
   /** The client is neither a coordinator nor an agent. */
   readonly isStranger?: true;
+  readonly usesUnixSocket?: true;
   isBlocked: boolean;
   /** The server has closed the connection. */
   isClosed?: boolean;

@@ -259,12 +259,12 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   }
 
   /** A script blocks the server. Its write is acknowledged before any command that arrived meanwhile runs. */
-  runScript(write: number, durationMs: number): void {
+  runScript(write: number | null, durationMs: number): void {
     if (!this.takesWrites) return;
     this.busy = { sinceMs: this.nowMs, untilMs: Infinity };
     this.process.work(durationMs, () => {
       this.busy.untilMs = this.nowMs;
-      this.#commit(write);
+      if (write !== null) this.#commit(write);
     });
   }
 
@@ -288,12 +288,22 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
     if (except?.isStranger === true) this.strangerKillMs = this.nowMs;
     const closed = [...this.#sessions].filter((session) => session !== except);
     this.#pausedWrites = [];
-    for (const session of closed) {
+    this.#close(closed);
+    return closed.length;
+  }
+
+  /** A stranger's `CLIENT KILL` with `LADDR`, which spares the Unix socket. */
+  closeTcpConnections(): void {
+    this.strangerKillMs = this.nowMs;
+    this.#close([...this.#sessions].filter(({ usesUnixSocket }) => !usesUnixSocket));
+  }
+
+  #close(sessions: readonly ClientSession[]): void {
+    for (const session of sessions) {
       this.#sessions.delete(session);
       session.queue.length = 0;
       session.hangUp();
     }
-    return closed.length;
   }
 
   /** A second pause never shortens the first. */

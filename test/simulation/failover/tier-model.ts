@@ -47,13 +47,13 @@ export class TierModel {
 
   #follows(member: MemberModel): boolean {
     const { leader } = this;
-    return leader !== null && (leader === member || this.#network.connects(leader.id, member.id));
+    return leader !== null && (leader === member || this.#network.talks(leader.id, member.id));
   }
 
   #hasMajority(member: MemberModel): boolean {
     if (!member.process.isRunning) return false;
     const reached = this.members.filter(
-      (other) => other === member || (other.process.isRunning && this.#network.connects(member.id, other.id)),
+      (other) => other === member || (other.process.isRunning && this.#network.talks(member.id, other.id)),
     );
     return reached.length * 2 > this.members.length;
   }
@@ -92,7 +92,7 @@ export class TierModel {
         this.members.filter(
           (other) =>
             other === member ||
-            (mayVote(other) && other.process.isRunning && this.#network.connects(member.id, other.id)),
+            (mayVote(other) && other.process.isRunning && this.#network.talks(member.id, other.id)),
         ).length *
           2 >
           this.members.length,
@@ -261,8 +261,7 @@ export class MemberModel {
       const fail = (): void => reject(new ClusterduckError(code, "no leader confirmed it in time"));
       const attempt = (): void => {
         const { leader } = this.#tier;
-        const isReachable =
-          leader !== null && (leader === this || this.#network.connects(leader.id, this.id));
+        const isReachable = leader !== null && (leader === this || this.#network.talks(leader.id, this.id));
         if (!isReachable) {
           if (process.monotonicMs() >= untilMs) fail();
           else process.after(TICK_MS, attempt);
