@@ -1,5 +1,6 @@
 import type { ActionConfig } from "../../../common/config/schema/triggers/action.js";
 import type { RunOn, TriggerConfig } from "../../../common/config/schema/triggers/trigger.js";
+import type { Random } from "../../../common/async/random.js";
 import { silentLogger } from "../../../common/logging/logger.js";
 import { seededRandom } from "../../support/seeded-random.js";
 import { VERSION } from "../../../common/version.js";
@@ -11,7 +12,6 @@ import { AgentRunDispatcher } from "../../../coordinator/triggers/agent-runs.js"
 import { ownerOfRun } from "../../../coordinator/triggers/run-owners.js";
 import { startTriggerRunner } from "../../../coordinator/triggers/runner.js";
 import { clusterOf, triggerOf } from "../../support/cluster-config.js";
-import { pick } from "../failover/fault-timing.js";
 import { FailoverNetwork } from "../failover/network.js";
 import { TierModel } from "../failover/tier-model.js";
 import type { MemberModel } from "../failover/tier-model.js";
@@ -332,3 +332,7 @@ class TriggerWorld {
 }
 
 type CommandInput = { readonly run: string; readonly cluster: string; readonly index: number };
+
+function pick<T>(random: Random, items: readonly T[]): T {
+  return items[Math.floor(random() * items.length)] as T;
+}
