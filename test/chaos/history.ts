@@ -1,5 +1,5 @@
 /** Everything that the judge may know about a run: what an operator and the clients saw. All times are on one clock. */
-import type { Action, Host, Program, Setup } from "./schedule.js";
+import type { Action, Host, Impairment, Program, Setup } from "./schedule.js";
 
 export type History = {
   readonly setup: Setup;
@@ -18,6 +18,8 @@ export type History = {
   readonly backups: readonly (readonly number[])[];
   /** When the clients stopped writing. */
   readonly endMs: number;
+  /** The first assertion of the simulation that failed. Real servers have none. */
+  readonly brokenInvariant?: { readonly atMs: number; readonly text: string } | undefined;
 };
 
 /** What a fault does to one program, one direction of one link, or one host. */
@@ -30,7 +32,8 @@ export type Effect =
   /** No other host reaches the Redis port. */
   | { readonly state: "blocked"; readonly host: Host }
   | { readonly state: "off" | "switchover" | "fullSync"; readonly host: Host }
-  | { readonly state: "deleteKeys" | "idle" | "drain" | "rename" | "reconfigure"; readonly host: Host };
+  | { readonly state: "deleteKeys" | "idle" | "drain" | "rename" | "reconfigure"; readonly host: Host }
+  | { readonly state: "disconnect" | "resetStats" | Impairment; readonly host: Host };
 
 /** A program is `down` until it has started again. */
 export type Disturbance = Effect & {

@@ -26,7 +26,7 @@ export type RedisEvents = {
 const HARMLESS_PAUSE_MS = 500;
 export const DETACHED = "127.0.0.1:0";
 /** Transfer time of a small dataset. */
-export const TRANSFER_MS = 100;
+const TRANSFER_MS = 100;
 const CRON_MS = 1_000;
 /** `shutdown-timeout`. */
 const SHUTDOWN_TIMEOUT_MS = 10_000;
@@ -62,8 +62,6 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   saveEveryMs = 60_000;
   /** The command line has `--replicaof 127.0.0.1 0`, which overrides the configuration file. */
   startsDetached = false;
-  /** Its connections to a primary fail immediately, as with a wrong `masterauth` or a rejecting firewall. */
-  isLinkRejected = false;
   /** INFO has the `errorstats` section, as since Redis 6.2. */
   hasErrorStats = true;
 
@@ -264,12 +262,12 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   }
 
   /** A script blocks the server. Its write is acknowledged before any command that arrived meanwhile runs. */
-  runScript(write: number, durationMs: number): void {
+  runScript(write: number | null, durationMs: number): void {
     if (!this.takesWrites) return;
     this.busy = { sinceMs: this.nowMs, untilMs: Infinity };
     this.process.work(durationMs, () => {
       this.busy.untilMs = this.nowMs;
-      this.#commit(write);
+      if (write !== null) this.#commit(write);
     });
   }
 
@@ -293,12 +291,22 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
     if (except?.isStranger === true) this.strangerKillMs = this.nowMs;
     const closed = [...this.#sessions].filter((session) => session !== except);
     this.#pausedWrites = [];
-    for (const session of closed) {
+    this.#close(closed);
+    return closed.length;
+  }
+
+  /** A stranger's `CLIENT KILL` with `LADDR`, which spares the Unix socket. */
+  closeTcpConnections(): void {
+    this.strangerKillMs = this.nowMs;
+    this.#close([...this.#sessions].filter(({ usesUnixSocket }) => !usesUnixSocket));
+  }
+
+  #close(sessions: readonly ClientSession[]): void {
+    for (const session of sessions) {
       this.#sessions.delete(session);
       session.queue.length = 0;
       session.hangUp();
     }
-    return closed.length;
   }
 
   /** A second pause never shortens the first. */

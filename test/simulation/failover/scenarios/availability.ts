@@ -5,9 +5,8 @@ import { HARMLESS_FAULTS, freezeLeader, runHarmless, stopCoordinators } from "..
 import { partition, powerOff, stallRedis, together } from "../host-faults.js";
 import { LASTING_FAULTS, PRESUME_DEAD_MS, patienceMs, runUntilReplaced } from "../lasting-faults.js";
 import type { SimulatedRedis } from "../redis.js";
-import { runUntilHealthy } from "../run.js";
 import { quickScenario, scenario } from "../scenario.js";
-import { assertHasWrite, runUntil, start, vanish } from "../scene.js";
+import { assertHasWrite, runUntil, runUntilHealthy, start, vanish } from "../scene.js";
 
 for (const [name, fault] of Object.entries(HARMLESS_FAULTS))
   scenario(`no client is interrupted when ${name}, also while a replica is down`, async () => {
@@ -34,6 +33,16 @@ for (const [name, fault] of Object.entries(LASTING_FAULTS))
       assertHasWrite(first, servers);
     }
   });
+
+scenario("a primary that runs a script for less than busy_timeout is not replaced", async () => {
+  const { world, servers } = await start();
+
+  world.runScript(servers[0], 20_000);
+  await world.run(26_000);
+
+  assert.equal(world.committedPrimary, servers[0]);
+  assert.ok(servers[0].takesWrites);
+});
 
 scenario("the lease follows a down_after that is raised at run time", async () => {
   const { world, servers } = await start({ downAfterMs: 1_000 });

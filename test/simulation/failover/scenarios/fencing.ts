@@ -4,9 +4,15 @@ import assert from "node:assert/strict";
 import { stopCoordinators } from "../harmless-faults.js";
 import { boot, killPod, partition, powerOff, reuseAddress, stallAgent, stallRedis } from "../host-faults.js";
 import { PRESUME_DEAD_MS, runUntilReplaced } from "../lasting-faults.js";
-import { runUntilHealthy } from "../run.js";
 import { quickScenario, scenario } from "../scenario.js";
-import { assertHasWrite, partitionFromCoordinators, runUntil, start, vanish } from "../scene.js";
+import {
+  assertHasWrite,
+  partitionFromCoordinators,
+  runUntil,
+  runUntilHealthy,
+  start,
+  vanish,
+} from "../scene.js";
 import type { FailoverWorld } from "../world.js";
 
 async function assertNoFailover(world: FailoverWorld, durationMs: number): Promise<void> {
@@ -173,6 +179,20 @@ scenario(
     assertHasWrite(first, servers);
   },
 );
+
+scenario("replicas that have copied a foreign server do not replace a primary that stays away", async () => {
+  const { world, servers } = await start();
+  const [old, ...others] = servers;
+  const ends = [stopCoordinators(world.coordinators), ...others.map((redis) => stallAgent(world, redis))];
+  reuseAddress(world, old, "name");
+  await world.run(4_000);
+  assert.ok(others.every(({ entries }) => entries.length > old.entries.length));
+
+  world.listeners.get(old.addr)?.crash();
+  for (const end of ends) end();
+
+  await assertNoFailover(world, 60_000);
+});
 
 quickScenario(
   "a lease that expires after the node's name has moved does not fence the foreign server",
