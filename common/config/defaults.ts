@@ -17,13 +17,13 @@ export const CONFIG_DEFAULTS = {
   failover: {
     /** How long a primary is silent before a failover, and how long its lease lasts. Keep it 2 s above any usual pause. */
     downAfterMs: 5_000,
-    /** How long a primary that vanished together with its agent is unreachable before it is presumed dead. */
-    presumeDeadAfterMs: 30_000,
+    /** How long a primary without an agent resets or refuses connections before it is presumed dead. Time for the agent to restart. */
+    presumeDeadAfterMs: 10_000,
     /** How long a busy primary may not respond. Keep it above the run time of the slowest script or command. */
     busyTimeoutMs: 30_000,
     /** The most writes, measured in time, that an automatically promoted replica may lack. */
     maxLagMs: 5_000,
-    /** The longest that a promoted replica may have been disconnected, even if the primary took no writes. */
+    /** The longest that a promoted replica may have missed writes while it was disconnected. */
     maxDisconnectMs: 10_000,
     /** Diverged writes that are discarded without a backup, in replication bytes. Raise it for caches. */
     maxDiscardBytes: 0,

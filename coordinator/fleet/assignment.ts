@@ -18,7 +18,8 @@ import { knownAgentOf } from "../state/agents/agents.js";
 import { allows } from "../state/features.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { ipRoutesOf } from "../state/failover/routes.js";
-import { failoverPolicyOf, isObserved, primaryRecord } from "../state/failover/primary.js";
+import { failoverPolicyOf } from "../state/failover/policy.js";
+import { isObserved, primaryRecord } from "../state/failover/primary.js";
 import { clusterConfig, clusterNodes, declaredNodes } from "../state/state.js";
 
 export type PlannedAgent = VerifiedLocation & { readonly id: string; readonly isConnected: boolean };

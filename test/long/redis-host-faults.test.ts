@@ -205,7 +205,7 @@ describe("Redis on three hosts", { concurrency: 4, skip }, () => {
 
     await vanish(lab.primary);
     // Longer than the default of presume_dead_after.
-    await delay(35_000);
+    await delay(15_000);
 
     await assertNeedsOperator(lab);
   });

@@ -1,7 +1,7 @@
 import { allows } from "../features.js";
 import type { StateView } from "../model.js";
 import { clusterConfig } from "../state.js";
-import { failoverPolicyOf } from "./primary.js";
+import { failoverPolicyOf } from "./policy.js";
 
 /** For how long a cluster's committed primary may be silent and keep its traffic. 0 without `failover: auto`. */
 export function primaryPatienceMs(

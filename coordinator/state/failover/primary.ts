@@ -1,16 +1,11 @@
 /** The one rule for which node is the primary of a cluster. Routing, discovery and failover all use it. */
 import { hasRoleCheck } from "../../../common/config/cluster-types.js";
-import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
-import { UNSET_BACKUP_BYTES } from "../../../common/config/schema/modules/backup-size.js";
-import { parseYaml, toData } from "../../../common/config/yaml/document.js";
-import { objectOf, preprocess } from "../../../common/config/yaml/preprocess.js";
-import { memoizeByObject } from "../../../common/memoize.js";
-import type { FailoverPolicy } from "../../../common/config/schema/modules/failover-policy.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import type { FailoverEnd, FailoverRecord, FenceRecord } from "./model.js";
 import type { NodeRecord, StateView } from "../model.js";
 import { clusterConfig, clusterNodes, heldStateOf } from "../state.js";
+import { failoverPolicyOf } from "./policy.js";
 import { clusterFailovers } from "./failover-records.js";
 
 /** The newest completed change of a cluster's primary. Its `to` is the committed primary. */
@@ -112,31 +107,6 @@ export function soleClaimant(
 function servesAsPrimary(node: NodeRecord): boolean {
   return node.role === "primary" && node.overlay === null && heldStateOf(node) !== "down";
 }
-
-export function failoverPolicyOf(state: Pick<StateView, "config">, cluster: string): FailoverPolicy {
-  const policy = clusterConfig(state, cluster)?.failoverPolicy ?? CONFIG_DEFAULTS.failover;
-  const isUnset =
-    policy.maxBackupBytes === UNSET_BACKUP_BYTES && !clustersWithBackupSize(state.config).has(cluster);
-  return isUnset ? withDefaultBackupSize(policy) : policy;
-}
-
-const withDefaultBackupSize = memoizeByObject((policy: FailoverPolicy): FailoverPolicy => ({
-  ...policy,
-  maxBackupBytes: CONFIG_DEFAULTS.failover.maxBackupBytes,
-}));
-
-/** Older versions store an explicit `max_backup_size: 1GiB` like an unset one, so only the stored YAML tells them apart. */
-const clustersWithBackupSize = memoizeByObject(({ yaml }: StateView["config"]): ReadonlySet<string> => {
-  if (!yaml.includes("max_backup_size")) return new Set();
-  const { data } = preprocess(objectOf(toData(parseYaml(yaml))), new Set());
-  return new Set(
-    Object.entries(objectOf(data["clusters"]))
-      .filter(
-        ([, cluster]) => objectOf(objectOf(cluster)["failover_policy"])["max_backup_size"] !== undefined,
-      )
-      .map(([name]) => name),
-  );
-});
 
 export function isExternalNode(state: Pick<StateView, "config">, { cluster, addr }: NodeRef): boolean {
   return failoverPolicyOf(state, cluster).externalPrimary === addr;

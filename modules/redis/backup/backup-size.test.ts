@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { parseConfigText } from "../../../common/config/load.js";
-import { failoverPolicyOf } from "../../../coordinator/state/failover/primary.js";
+import { failoverPolicyOf } from "../../../coordinator/state/failover/policy.js";
 
 function limitWith(settings: string): number {
   const yaml = `clusters: {cache: {type: redis, ${settings}}}`;
@@ -34,4 +34,14 @@ clusters:
   );
 
   assert.deepEqual(limits, [2 ** 30, 2 ** 30, 2 ** 40, 2 ** 40]);
+});
+
+test("a presume_dead_after of 30 s that an older version stored like the default stays", () => {
+  const textWith = (setting: string): string =>
+    `clusters: {cache: {type: redis, failover_policy: {${setting}}}}`;
+  const value = parseConfigText(textWith(""), "test.yaml", {}).replicated;
+
+  const policy = failoverPolicyOf({ config: { value, yaml: textWith("presume_dead_after: 30s") } }, "cache");
+
+  assert.equal(policy.presumeDeadAfterMs, 30_000);
 });

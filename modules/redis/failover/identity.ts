@@ -31,7 +31,10 @@ export function identityFailure(
     (status.isLinkUp && status.replicationId === evidence?.history[0]?.id);
   const hasOtherServer = isReporting && agent.state !== "unable" && agent.runId !== "";
   // Where addresses do not move between pods, a server that still waits for a role or for a node is not another application's.
-  const hadChance = agent.state === "unable" || status.uptimeMs >= TIMING.restartMs;
+  const isAway =
+    agent.state === "unable" ||
+    (Number.isFinite(agent.reportedMs) && nowMs - agent.reportedMs >= TIMING.absentMs);
+  const hadChance = isAway || status.uptimeMs >= TIMING.restartMs;
   const isWaiting =
     status.role === "fenced" || (!status.isLinkUp && [record?.to, record?.replaced].includes(status.source));
   const isUnclaimed = isWaiting && hadChance && policy.connectBy !== "ip";

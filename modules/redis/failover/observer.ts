@@ -13,7 +13,8 @@ import { failoverInProgress, isForeignNode } from "../../../coordinator/state/fa
 import { allows } from "../../../coordinator/state/features.js";
 import type { FailoverRecord, ReplicationEvidence } from "../../../coordinator/state/failover/model.js";
 import type { NodeRecord } from "../../../coordinator/state/model.js";
-import { failoverPolicyOf, lastChange, primaryRecord } from "../../../coordinator/state/failover/primary.js";
+import { failoverPolicyOf } from "../../../coordinator/state/failover/policy.js";
+import { lastChange, primaryRecord } from "../../../coordinator/state/failover/primary.js";
 import { ipRoutesOf } from "../../../coordinator/state/failover/routes.js";
 import { clusterConfig, clusterNodes } from "../../../coordinator/state/state.js";
 import type { AgentReport } from "./leases/agent-reports.js";

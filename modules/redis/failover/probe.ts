@@ -24,7 +24,7 @@ export type ProbeResult = Pick<
   | "queriedMs"
   | "unlinkedSinceMs"
   | "advancedMs"
-  | "wasShuttingDown"
+  | "lastStatus"
 > & {
   /** For how long the process had responded without interruption, at `probedMs`. */
   readonly respondingMs: number;
@@ -37,7 +37,6 @@ export class Probe {
   readonly #onLateResult: () => void;
   readonly #identify: (status: ServerStatus) => ProbeFailure | null;
   #result: ProbeResult;
-  #lastStatus: ServerStatus | null = null;
   /** The failed writes of this process that came before a full sync, which has replaced the damaged dataset. */
   #repairedWrites = 0;
   #outline = "";
@@ -181,7 +180,7 @@ export class Probe {
     const isUnlinked = status.role === "replica" && !status.isLinkUp && !status.isSyncing;
     const hasAdvanced = previous?.status?.isLinkUp === true && status.offset > previous.status.offset;
     const gapMs = probedMs - (previous?.probedMs ?? -Infinity);
-    const last = this.#lastStatus;
+    const last = before.lastStatus ?? null;
     const isUnqueried =
       last?.runId === status.runId &&
       last.failsafeQueries === status.failsafeQueries &&
@@ -189,7 +188,6 @@ export class Probe {
       last.commandCount <= status.commandCount;
     const queriedMs = isUnqueried ? before.queriedMs : probedMs;
     this.#repairedWrites = repairedWrites(this.#repairedWrites, last, status);
-    this.#lastStatus = status;
     this.#outline = outlineOf(status);
     this.#result = {
       status:
@@ -198,7 +196,7 @@ export class Probe {
           : { ...status, hasFailedWrites: status.failedWrites > this.#repairedWrites },
       ip: this.driver.remoteIp,
       rewriteError: this.driver.rewriteError,
-      wasShuttingDown: status.isShuttingDown,
+      lastStatus: status,
       failure: null,
       isRejectingWrites,
       probedMs,

@@ -58,8 +58,8 @@ export type ServerView = {
   readonly ip?: string | undefined;
   /** The server has closed the connection of its last response in an orderly way, which a firewall does not. */
   readonly isClosedByServer?: boolean;
-  /** Its last response showed that it was shutting down. */
-  readonly wasShuttingDown?: boolean;
+  /** Its last response to this leader. */
+  readonly lastStatus?: ServerStatus;
   /** Why the last CONFIG REWRITE failed. */
   readonly rewriteError?: string | undefined;
   /** The server is a primary that rejects writes because it cannot persist them. */

@@ -5,7 +5,7 @@ import { nodeKey } from "../../../common/model/node.js";
 import type { FailoverManager } from "../failover/failover-manager.js";
 import type { Fleet } from "../../../coordinator/fleet/fleet.js";
 import type { Replica } from "../../../coordinator/replica/replica.js";
-import { failoverPolicyOf } from "../../../coordinator/state/failover/primary.js";
+import { failoverPolicyOf } from "../../../coordinator/state/failover/policy.js";
 import { SAVE_ACL } from "../../../common/redis/save-hints.js";
 import type { Inspection } from "./inspect.js";
 import type { ReadinessItem, CheckFinding } from "./item.js";

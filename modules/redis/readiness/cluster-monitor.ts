@@ -2,7 +2,7 @@ import type { Clock } from "../../../common/async/clock.js";
 import { serialQueue } from "../../../common/async/serial-queue.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logging/logger.js";
-import { failoverPolicyOf } from "../../../coordinator/state/failover/primary.js";
+import { failoverPolicyOf } from "../../../coordinator/state/failover/policy.js";
 import { ipRoutesOf } from "../../../coordinator/state/failover/routes.js";
 import { clusterConfig, clusterNodes } from "../../../coordinator/state/state.js";
 import { buildChecklist } from "./checklist.js";

@@ -18,11 +18,11 @@ type Probed = HostProbe & { readonly id: string };
 /** What each coordinator that responds finds when it connects to the cluster's servers. */
 export async function askCoordinators(
   coordinators: CoordinatorProber,
-  members: ReturnType<CoordinatorProber["members"]>,
   cluster: string,
   signal: AbortSignal,
 ): Promise<readonly Probed[]> {
-  const asked = members
+  const asked = coordinators
+    .members()
     .filter(({ state }) => state !== "missing")
     .map(async ({ id }) => ({ ...(await coordinators.probe(id, cluster, signal)), id }));
   return (await Promise.allSettled(asked)).flatMap((each) => (each.status === "fulfilled" ? each.value : []));

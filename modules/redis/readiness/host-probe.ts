@@ -8,7 +8,7 @@ import { endpointLoader } from "../../../common/redis/endpoint.js";
 import { parseInfo } from "../../../common/redis/info-text.js";
 import { ConnectionError } from "../../../common/redis/resp/connection-error.js";
 import { ReplyError } from "../../../common/redis/resp/reply-reader.js";
-import { failoverPolicyOf } from "../../../coordinator/state/failover/primary.js";
+import { failoverPolicyOf } from "../../../coordinator/state/failover/policy.js";
 import { ipRoutesOf } from "../../../coordinator/state/failover/routes.js";
 import type { StateView } from "../../../coordinator/state/model.js";
 import { clusterConfig, clusterNodes } from "../../../coordinator/state/state.js";

@@ -56,7 +56,9 @@ export class Loss {
     const isPresent = (host: Host): boolean =>
       host === this.#primary || isReachable(this.#evidence, host, atMs);
     return (
-      intact.includes(this.#primary) || ((intact.length > 0 || isOnDisk) && timeline.servers.every(isPresent))
+      (intact.includes(this.#primary) &&
+        !isUnattended(this.#evidence, this.#primary, this.#recent.endedMs)) ||
+      ((intact.length > 0 || isOnDisk) && timeline.servers.every(isPresent))
     );
   }
 
@@ -108,8 +110,12 @@ export class Loss {
 export function lossesOf(evidence: Evidence): (atMs: number) => Loss | null {
   const { history, timeline } = evidence;
   const losses = new Map<Write, Loss>();
+  // A server that becomes the primary out of the application's reach is the primary all the same.
+  const firsts = new Set(
+    evidence.reigns.flatMap(({ host, first }, at, all) => (host === all[at - 1]?.host ? [] : first)),
+  );
   const writes = history.writes.filter(
-    ({ host, isAcknowledged, sentMs }) => isAcknowledged && !timeline.isHidden(host, sentMs),
+    (write) => write.isAcknowledged && (!timeline.isHidden(write.host, write.sentMs) || firsts.has(write)),
   );
   return (atMs) => {
     const last = writes.findLast(({ endedMs }) => endedMs <= atMs);

@@ -1,10 +1,13 @@
 /** Rule 8: at the end, every running server that can reach the primary replicates from it. */
+import type { Host } from "../schedule.js";
+import { isUnattended } from "./assumptions.js";
 import { seconds } from "./finding.js";
 import type { Breach, Evidence } from "./finding.js";
 import { LIMITS } from "./limits.js";
 import { ticks } from "./timeline.js";
 
-export function judgeReplicasRejoin({ history, timeline, reigns }: Evidence): readonly Breach[] {
+export function judgeReplicasRejoin(evidence: Evidence): readonly Breach[] {
+  const { history, timeline, reigns } = evidence;
   const period = {
     fromMs: history.endMs - LIMITS.rejoinedWithinMs,
     untilMs: history.endMs - LIMITS.reactionMs,
@@ -14,6 +17,15 @@ export function judgeReplicasRejoin({ history, timeline, reigns }: Evidence): re
     ({ first, last }) => first.endedMs <= period.fromMs && last.endedMs >= period.untilMs,
   )?.host;
   if (primary === undefined) return [];
+  const exceptionFor = (host: Host): Breach["excuse"] => {
+    if (!moments.every((atMs) => timeline.hasMajority(atMs) && timeline.isInMajority(host, atMs)))
+      return "no-majority";
+    // It has restarted as a primary, and no agent has fenced it or shown that it is the same server.
+    const isUnfenced = (each: Host): boolean =>
+      isUnattended(evidence, each, period.untilMs) &&
+      reigns.some(({ host: writer, last }) => writer === each && last.endedMs >= period.untilMs);
+    return [host, primary].some(isUnfenced) ? "unfenced-primary" : null;
+  };
   return timeline.servers
     .filter(
       (host) =>
@@ -34,6 +46,6 @@ export function judgeReplicasRejoin({ history, timeline, reigns }: Evidence): re
     .map((host) => ({
       atMs: period.fromMs,
       text: `${host} ran, but did not replicate from ${primary} in the last ${seconds(LIMITS.rejoinedWithinMs)}`,
-      excuse: moments.every((atMs) => timeline.hasMajority(atMs)) ? null : "no-majority",
+      excuse: exceptionFor(host),
     }));
 }

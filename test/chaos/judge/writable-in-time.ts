@@ -59,14 +59,14 @@ function sentinelServes({ stepsMs }: History, sentinel: History, atMs: number): 
 /** Stands in for Sentinel, and demands more: it needs no time, no quorum and no data. */
 function couldServe({ timeline, history, datasets }: Evidence, atMs: number): boolean {
   const running = timeline.servers.filter((host) => timeline.serves(host, atMs));
-  // A replica that is stuck in a sync from a lost host follows no other primary, whoever manages it.
-  const replicas = running.filter(
+  // A server that is stuck in a sync from a lost host takes no other role, whoever manages it.
+  const responding = running.filter(
     (host) => atMs - (datasets.lastRead(host, atMs)?.endedMs ?? 0) <= reactionMs,
   );
   const hasReplica = (host: Host): boolean =>
-    replicas.some((other) => other !== host && timeline.connects(host, other, atMs));
+    responding.some((other) => other !== host && timeline.connects(host, other, atMs));
   if (!history.setup.needsReplica) return running.length > 0;
   // With `min-replicas-to-write`, a forced full sync stops Sentinel's primary too.
   const recent = timeline.during({ fromMs: atMs - reactionMs, untilMs: atMs });
-  return running.some(hasReplica) && recent.every(({ state }) => state !== "fullSync");
+  return responding.some(hasReplica) && recent.every(({ state }) => state !== "fullSync");
 }

@@ -11,7 +11,7 @@ export type LastingFault = readonly [
 ];
 
 /** The default of `presume_dead_after`. */
-export const PRESUME_DEAD_MS = 30_000;
+export const PRESUME_DEAD_MS = 10_000;
 
 export const LASTING_FAULTS = {
   "its process exits": [

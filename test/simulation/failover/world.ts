@@ -8,7 +8,7 @@ import type { Random } from "../../../common/async/random.js";
 import { VirtualClock } from "../../support/virtual-clock.js";
 import type { FailoverProblem } from "../../../modules/redis/failover/view.js";
 import type { Command } from "../../../coordinator/state/commands.js";
-import { failoverPolicyOf } from "../../../coordinator/state/failover/primary.js";
+import { failoverPolicyOf } from "../../../coordinator/state/failover/policy.js";
 import type { SimulatedAgent } from "./agent.js";
 import type { SimulatedCoordinator } from "./coordinator.js";
 import { FailoverNetwork } from "./network.js";

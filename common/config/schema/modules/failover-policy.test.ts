@@ -11,7 +11,7 @@ function load(value: unknown) {
 }
 
 test("presume_dead_after is a duration or off, and its default is not stored", () => {
-  const stored = ["1m", "off", false, "30s", undefined].map(
+  const stored = ["1m", "off", false, "10s", undefined].map(
     (value) => load(value).failoverPolicy.presumeDeadAfterMs,
   );
 

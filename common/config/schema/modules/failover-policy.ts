@@ -22,7 +22,7 @@ const size = byteSize({
 });
 
 const PRESUMPTION_ADVICE = "use off, or a duration of at least 5s";
-const presumption = z
+export const presumption = z
   .union([z.string(), z.number(), z.boolean()], { error: PRESUMPTION_ADVICE })
   .transform((value, context): number | "off" => {
     if (value === "off" || value === false) return "off";
@@ -50,13 +50,13 @@ export const failoverPolicy = section({
     .absentIf(DEFAULTS.presumeDeadAfterMs)
     .printedIfAbsent(DEFAULTS.presumeDeadAfterMs)
     .describe(
-      "Replace a primary this long after its connections and its agent's were reset together, or never (off)",
+      "Replace a primary without an agent this long after its connections were reset or refused, or never (off)",
     ),
   maxLagMs: key("max_lag", durationOr(DEFAULTS.maxLagMs, replicationBound)).describe(
     "A replica that lags by more than this is not promoted automatically",
   ),
   maxDisconnectMs: key("max_disconnect", durationOr(DEFAULTS.maxDisconnectMs, replicationBound)).describe(
-    "A replica that was disconnected for longer is not promoted automatically",
+    "A replica that has missed writes for longer while disconnected is not promoted automatically",
   ),
   maxDiscardBytes: defaulted("max_discard", size, DEFAULTS.maxDiscardBytes).describe(
     "Diverged writes up to this size are discarded without a backup",

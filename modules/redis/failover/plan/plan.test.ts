@@ -503,7 +503,7 @@ test("the agent's report decides whether a primary that refuses connections has 
   assert.match(withAgent(aServer("a:1", null), { ...stopped, runId: "earlier" }), /may still accept writes/);
 });
 
-test("a primary is presumed dead only if it, its agent and its links vanished together, 30 s ago", () => {
+test("a primary is presumed dead only if it, its agent and its links vanished together, 10 s ago", () => {
   const after = (agentAgoMs: number, serverAgoMs: number, linkDownMs: number, policy = {}): string => {
     const endedMs = NOW_MS - agentAgoMs;
     const agent = anAgent({ runId: "run", state: "unable", reportedMs: endedMs, endedMs });
@@ -516,8 +516,8 @@ test("a primary is presumed dead only if it, its agent and its links vanished to
   };
   const needsOperator = /two primaries \| Restore the connection/;
 
-  assert.match(after(29_000, 29_000, 29_000), /presumed dead at/);
-  assert.equal(after(30_000, 30_000, 30_000), "begin b:1");
+  assert.match(after(9_000, 9_000, 9_000), /presumed dead at/);
+  assert.equal(after(10_000, 10_000, 10_000), "begin b:1");
   assert.match(after(60_000, 58_000, 58_000), needsOperator);
   assert.match(after(60_000, 60_000, 55_000), needsOperator);
   assert.match(after(60_000, 60_000, 60_000, { presumeDeadAfterMs: "off" }), needsOperator);

@@ -9,22 +9,28 @@ export function presumedDeadAtMs(view: ClusterView, server: ServerView): number 
   const { presumeDeadAfterMs = CONFIG_DEFAULTS.failover.presumeDeadAfterMs, downAfterMs } = view.policy;
   if (presumeDeadAfterMs === "off") return Infinity;
   if (hasClosed(view, server)) return server.respondedMs + downAfterMs;
+  // Its host has restarted without it, or a firewall keeps all clients out.
+  if (server.failure?.kind === "refused" && !isLinked(view, server))
+    return server.respondedMs + presumeDeadAfterMs;
   const endedMs = server.agent?.endedMs ?? null;
   if (endedMs === null || !hasVanishedWithAgent(view, server, endedMs)) return Infinity;
   return Math.max(endedMs, server.respondedMs) + presumeDeadAfterMs;
 }
 
-/** The server was shutting down, or has closed the leader's connection as its links ended. No firewall does that. */
+/** The server has shown that it exits or has restarted, or closed the leader's connection as its links ended. No firewall does that. */
 export function hasClosed(view: ClusterView, server: ServerView): boolean {
-  const { status, failure, isClosedByServer, probedMs } = server;
-  const isLinked = view.servers.some(
-    (each) => each.status?.isLinkUp === true && each.status.source === server.addr,
-  );
-  if (status !== null || isLinked || !["refused", "silent"].includes(failure?.kind ?? "")) return false;
-  if (server === view.primary && view.evidence?.isClosed === true) return true;
-  return (
-    server.wasShuttingDown === true || (isClosedByServer === true && haveLinksEndedAt(view, server, probedMs))
-  );
+  const { status, lastStatus, failure, isClosedByServer, probedMs } = server;
+  if (status !== null || isLinked(view, server) || !["refused", "silent"].includes(failure?.kind ?? ""))
+    return false;
+  const evidence = server === view.primary ? view.evidence : undefined;
+  const hasRestartedFenced =
+    lastStatus?.role === "fenced" && lastStatus.runId !== (evidence?.runId ?? lastStatus.runId);
+  if (evidence?.isClosed === true || hasRestartedFenced || lastStatus?.isShuttingDown === true) return true;
+  return isClosedByServer === true && haveLinksEndedAt(view, server, probedMs);
+}
+
+function isLinked({ servers }: ClusterView, { addr }: ServerView): boolean {
+  return servers.some(({ status }) => status?.isLinkUp === true && status.source === addr);
 }
 
 /**

@@ -97,6 +97,14 @@ export function outageProblems(name: string, view: ClusterView | null): readonly
     const message = `The primary ${primary.addr} is shutting down, and holds back writes while it waits for its replicas`;
     return [{ isFallback: true, message, hint }];
   }
+  if (
+    primary?.mayBeIsolated === true &&
+    primary.status?.connectedReplicas !== 0 &&
+    primary.status?.activeReplicas === 0
+  ) {
+    const message = `No replica has acknowledged writes of the primary ${primary.addr} for 2s, so other hosts may not reach it`;
+    return [{ severity: "warning", isFallback: true, message, hint }];
+  }
   if (primary === undefined || isHeldByOperator(view, primary) || isServing(view, primary)) return [];
   if (nowMs - (primary.writableMs ?? -Infinity) < TIMING.absentMs) return [];
   if (primary.status?.role === "fenced") return [{ isFallback: true, ...fencedPrimary(name, primary.addr) }];

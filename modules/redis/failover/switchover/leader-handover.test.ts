@@ -22,7 +22,10 @@ function leader(reached: Record<string, string[]>, { isFailing = false } = {}) {
     {
       members: () => ["c1", "c2", "c3"].map((id) => ({ id, state: "answers" })),
       probe: async (id) => ({
-        servers: BOTH.map((addr) => ({ addr, failure: reached[id]?.includes(addr) ? "" : "unreachable" })),
+        servers: BOTH.map((addr) => ({
+          addr,
+          failure: { c1: ["a:1"], ...reached }[id]?.includes(addr) ? "" : "unreachable",
+        })),
       }),
     },
   );
@@ -45,6 +48,7 @@ test("the leadership moves only to a coordinator that reaches more servers", asy
     ["no agent", null, { c3: BOTH }, ["c3"]],
     ["only its reports get out", relayed, { c2: ["a:1"], c3: ["a:1"] }, []],
     ["the other would miss the primary", relayed, { c2: ["b:1"] }, []],
+    ["the link is only flapping", relayed, { c1: BOTH, c2: BOTH }, []],
     ["its agent reaches the leader", {}, { c2: BOTH }, []],
   ]) {
     const { successors, cycle } = leader(reached);

@@ -6,7 +6,6 @@ import type { ReplicatedLog } from "../../../../coordinator/log/replicated-log.j
 import { askCoordinators } from "../../readiness/coordinator-checks.js";
 import type { CoordinatorProber } from "../../readiness/coordinator-checks.js";
 import { hasFreshReport, isServing } from "../plan/primary-health.js";
-import { isLive } from "../view.js";
 import type { ClusterView, ServerView } from "../view.js";
 
 /** Surveys per server and minute while a cluster has no primary. A successor may be down, or may fail soon afterwards. */
@@ -42,15 +41,16 @@ export class LeaderHandover {
     const isUrgent = primary === undefined || !isServing(view, primary);
     this.#surveys = this.#surveys.filter(({ atMs }) => nowMs - atMs < TIMING.calmMs);
     const unseen = servers.filter((server) => mayWorkElsewhere(view, server));
-    for (const server of unseen.filter((each) => this.#isDue(each, nowMs, isUrgent))) {
-      // The next step may be a promotion that passes over the data of a replica that is known to work.
-      const isAwaited = isUrgent && server !== primary && hasFreshReport(view, server);
-      if (isAwaited) await this.#running;
-      this.#running ??= this.#survey(view, { addr: server.addr, atMs: nowMs, isUrgent }, signal);
-      if (isAwaited) await this.#running;
-    }
+    // The next step may be a promotion that passes over the data of a server that is known to work.
+    const isAwaited =
+      isUrgent && unseen.some((each) => hasFreshReport(view, each) && each.agent?.state !== "leading");
+    if (isAwaited) await this.#running;
+    const due = unseen.find((each) => this.#isDue(each, nowMs, isUrgent));
+    if (due !== undefined)
+      this.#running ??= this.#survey(cluster, { addr: due.addr, atMs: nowMs, isUrgent }, signal);
+    if (isAwaited) await this.#running;
     const { addr, atMs = 0, id: to } = this.#successor ?? {};
-    if (to === undefined || nowMs - atMs > 2 * TIMING.commandMs || unseen.every((each) => each.addr !== addr))
+    if (to === undefined || nowMs - atMs > 3 * TIMING.commandMs || unseen.every((each) => each.addr !== addr))
       return false;
     this.#successor = undefined;
     const fields = { cluster, addr, to };
@@ -75,15 +75,22 @@ export class LeaderHandover {
       : nowMs - probedMs >= TIMING.secondMs && sinceMs >= TIMING.restartMs;
   }
 
-  /** Looks for a coordinator that reaches the server. While a primary works, it must reach more servers than this one. */
-  async #survey({ name, servers }: ClusterView, survey: Survey, signal: AbortSignal): Promise<void> {
+  /**
+   * Looks for a coordinator that reaches the server. This one tries again too, because the link may only be flapping.
+   * While a primary works, the successor must reach more servers.
+   */
+  async #survey(cluster: string, survey: Survey, signal: AbortSignal): Promise<void> {
     this.#surveys = [...this.#surveys, survey];
-    const others = this.#coordinators.members().slice(1);
-    const [best] = (await askCoordinators(this.#coordinators, others, name, signal))
-      .map(({ id, ...probe }) => ({ id, reached: probe.servers.filter(({ failure }) => failure === "") }))
-      .filter(({ reached }) => reached.some(({ addr }) => addr === survey.addr))
+    const ownId = this.#coordinators.members()[0]?.id;
+    const results = (await askCoordinators(this.#coordinators, cluster, signal))
+      .map(({ id, servers }) => ({
+        id,
+        reached: servers.flatMap(({ addr, failure }) => (failure === "" ? addr : [])),
+      }))
       .toSorted((left, right) => right.reached.length - left.reached.length);
-    const needed = servers.filter(isLive).length + (survey.isUrgent ? 0 : 1);
+    const own = results.find(({ id }) => id === ownId)?.reached ?? [];
+    const best = results.find(({ reached }) => reached.includes(survey.addr));
+    const needed = own.includes(survey.addr) ? Infinity : own.length + (survey.isUrgent ? 0 : 1);
     if (best !== undefined && best.reached.length >= needed) this.#successor = { ...survey, id: best.id };
     this.#running = undefined;
   }

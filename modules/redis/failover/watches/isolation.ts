@@ -21,7 +21,7 @@ export type IsolationOptions = {
 type Suspicion = {
   readonly addr: string;
   readonly sinceMs: number;
-  nextRoundMs: number;
+  askedMs: number;
   /** When the last round began in which most coordinators could connect. Rounds overlap, so an earlier one may end later. */
   clearedMs: number;
   /** The period in which half of the coordinators could not connect. */
@@ -54,17 +54,26 @@ export class IsolationWatch {
       this.#suspicion = null;
       return primary;
     }
-    // The replicas of a new primary need a moment to connect.
     if (this.#suspicion?.addr !== addr)
       this.#suspicion = {
         addr,
         sinceMs: nowMs,
-        nextRoundMs: nowMs + TIMING.heartbeatMs,
+        askedMs: -Infinity,
         clearedMs: -Infinity,
       };
-    if (nowMs >= this.#suspicion.nextRoundMs) {
-      const hasSuccessor = servers.some((each) => each.addr !== addr && each.status?.isLoading === false);
-      this.#suspicion.nextRoundMs = nowMs + (hasSuccessor ? TIMING.pollMs : TIMING.absentMs);
+    const hasSuccessor = servers.some((each) => each.addr !== addr && each.status?.isLoading === false);
+    // A replica can be fenced or syncing for hours, and missing for longer.
+    const [soonestMs, latestMs] = hasSuccessor
+      ? [TIMING.pollMs, TIMING.absentMs]
+      : [TIMING.absentMs, TIMING.refreshMs];
+    const { sinceMs, askedMs } = this.#suspicion;
+    const pauseMs = Math.min(
+      latestMs,
+      Math.max(soonestMs, this.#suspicion.isolation ? 0 : this.#suspicion.clearedMs - sinceMs),
+    );
+    // The replicas of a new primary need a moment to connect.
+    if (nowMs >= Math.max(sinceMs + TIMING.heartbeatMs, askedMs + pauseMs)) {
+      this.#suspicion.askedMs = nowMs;
       void this.#runRound(this.#suspicion, nowMs, Math.max(seenMs, nowMs - TIMING.secondMs));
     }
     const { isolation, clearedMs } = this.#suspicion;
@@ -87,7 +96,7 @@ export class IsolationWatch {
   /** @param onsetMs When the isolation began, if this round is the first to find it. */
   async #runRound(suspicion: Suspicion, startedMs: number, onsetMs: number): Promise<void> {
     const { cluster, coordinators, clock, signal, onChange } = this.#options;
-    const responses = await askCoordinators(coordinators, coordinators.members(), cluster, signal);
+    const responses = await askCoordinators(coordinators, cluster, signal);
     const isAlone = responses.length < 2 && coordinators.members().length > 1;
     if (startedMs < suspicion.clearedMs || isAlone) return;
     const failures = responses.filter(({ servers }) =>
@@ -104,10 +113,6 @@ export class IsolationWatch {
     }
     suspicion.isolation = undefined;
     suspicion.clearedMs = startedMs;
-    // A replica can be fenced or syncing for hours.
-    suspicion.nextRoundMs =
-      clock.monotonicMs() +
-      Math.min(TIMING.refreshMs, Math.max(TIMING.secondMs, startedMs - suspicion.sinceMs));
   }
 }
 

@@ -28,7 +28,8 @@ export class MinReplicasReader {
     const nodes = view.servers.filter(
       ({ status: own }) => own?.source === primary.addr && (own.isLinkUp || own.isSyncing),
     );
-    const count = this.#settings.count - Math.max(0, status.activeReplicas - nodes.length);
+    const confirming = status.onlineReplicas.filter(({ isActive }) => isActive);
+    const count = this.#settings.count - Math.max(0, confirming.length - nodes.length);
     return count > 0 ? { ...this.#settings, count } : undefined;
   }
 

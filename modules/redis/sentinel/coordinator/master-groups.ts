@@ -5,12 +5,8 @@ import { instanceName } from "../known-clusters.js";
 import type { Instance, MasterGroup } from "../known-clusters.js";
 import { failoverInProgress } from "../../../../coordinator/state/failover/failovers.js";
 import type { NodeRecord, StateView } from "../../../../coordinator/state/model.js";
-import {
-  currentPrimary,
-  failoverPolicyOf,
-  lastChange,
-  primaryRecord,
-} from "../../../../coordinator/state/failover/primary.js";
+import { failoverPolicyOf } from "../../../../coordinator/state/failover/policy.js";
+import { currentPrimary, lastChange, primaryRecord } from "../../../../coordinator/state/failover/primary.js";
 import { routedIpOf } from "../../../../coordinator/state/failover/routes.js";
 import { mayServeReads } from "../../../../coordinator/state/nodes/readers.js";
 import { heldStateOf, clusterNodes } from "../../../../coordinator/state/state.js";
