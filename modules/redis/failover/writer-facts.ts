@@ -54,14 +54,11 @@ function writerOf(view: ClusterView, server: ServerView): Writer | null {
 }
 
 /** A server that the leader cannot detach may be on the primary's side of a partition. */
-function selfFenceMsOf(
-  { evidence, primary, servers, mayBeRestored }: ClusterView,
-  server: ServerView,
-): number | undefined {
-  const minReplicas = server === primary && !mayBeRestored ? evidence?.minReplicas : undefined;
-  const others = servers.filter(
-    (each) => each !== server && each.status?.isLoading !== false && each.failure?.kind !== "duplicate",
-  );
+function selfFenceMsOf(view: ClusterView, server: ServerView): number | undefined {
+  const minReplicas = server === view.primary && !view.mayBeRestored ? view.evidence?.minReplicas : undefined;
+  const others = view.servers
+    .filter((each) => each !== server && each.status?.isLoading !== false)
+    .filter((each) => each.failure?.kind !== "duplicate" && !hasProcessExited(view, each));
   // Redis counts the lag in whole seconds, and checks it once per second.
   return minReplicas !== undefined && others.length < minReplicas.count
     ? minReplicas.maxLagMs + 2 * TIMING.secondMs

@@ -311,8 +311,8 @@ class SimulatedLab implements Lab {
   }
 
   async forceFullSync(primary: Host): Promise<void> {
-    const { process, replication } = this.#redis(primary);
-    process.run(() => replication.overflow());
+    const redis = this.#redis(primary);
+    redis.process.run(() => redis.lacksReplicas || redis.replication.overflow());
   }
 
   /** The keys expire on each server that accepts writes at that time. */

@@ -156,8 +156,11 @@ function wasUnwatched({ mode, record, primary, evidence }: ClusterView, addr: st
 /** Whether a replica's link status proves that it caught up after the leader's last observation. */
 export function isProvenByLink(view: ClusterView, addr: string, status: ServerStatus): boolean {
   const { evidence, policy } = view;
-  const exclusion = evidence?.replicas[addr]?.exclusion ?? "syncing";
-  if (exclusion !== "syncing" && evidence?.lastSeen === undefined) return false;
+  const entry = evidence?.replicas[addr];
+  // The replica may have caught up since it was excluded, which only the agents show if the leader was lost.
+  const isExcluded = (entry?.exclusion ?? "syncing") !== "syncing";
+  const required =
+    evidence?.lastSeen?.settledOffset ?? (isExcluded ? offsetSeenAfter(view, entry?.behindSinceMs ?? 0) : 0);
   const id = evidence?.history[0]?.id;
   const releasedId = evidence?.replicas[addr]?.releasedId ?? status.replicationId;
   // A primary takes a new ID when its first replica connects, which the leader may not have seen yet.
@@ -173,7 +176,7 @@ export function isProvenByLink(view: ClusterView, addr: string, status: ServerSt
     status.linkDownMs !== null &&
     (disconnectedMs(view, status) ?? status.linkDownMs - sinceLossMs) <=
       policy.maxDisconnectMs + TIMING.secondMs &&
-    status.offset >= (evidence?.lastSeen?.settledOffset ?? 0)
+    isAtLeast(status.offset, required)
   );
 }
 
