@@ -77,7 +77,7 @@ function inUseAtEnd({ history, datasets }: Evidence): (id: number) => boolean {
 function countAvailable(evidence: Evidence, holder: Host, writes: readonly Write[], reign: Reign): number {
   const { timeline, datasets, history } = evidence;
   const { reactionMs } = LIMITS;
-  const promotedMs = promotionMs(history, reign);
+  const promotedMs = promotionMs(history, timeline, reign);
   const around = { fromMs: promotedMs - SETTINGS.downAfterMs, untilMs: promotedMs + SETTINGS.downAfterMs };
   const responsive = periodsOf(around, (atMs) => timeline.responds(holder, atMs)).filter(
     (period) => lengthOf(period) >= reactionMs,

@@ -69,8 +69,11 @@ function overlapOf(earlier: Reign, later: Reign): Period | null {
 }
 
 /** With `min-replicas-to-write`, a primary accepts its first write only when a replica has joined it. */
-export function promotionMs({ reads, setup }: History, { host, first }: Reign): number {
+export function promotionMs({ reads, setup }: History, timeline: Timeline, { host, first }: Reign): number {
   if (!setup.needsReplica) return first.endedMs;
-  const earlier = reads.filter((read) => read.host === host && read.endedMs <= first.endedMs);
+  const startedMs = timeline.downtimes(host, { untilMs: first.endedMs }).at(-1)?.untilMs ?? -Infinity;
+  const earlier = reads.filter(
+    (read) => read.host === host && read.endedMs >= startedMs && read.endedMs <= first.endedMs,
+  );
   return earlier[earlier.findLastIndex(({ isPrimary }) => isPrimary !== true) + 1]?.endedMs ?? first.endedMs;
 }

@@ -89,7 +89,11 @@ class SimulatedLab implements Lab {
     this.#invariants = new Invariants({
       network: this.#network,
       installation: () => this.#installation,
-      policy: { ...CONFIG_DEFAULTS.failover, ...SETTINGS },
+      policy: {
+        ...CONFIG_DEFAULTS.failover,
+        ...SETTINGS,
+        ...(setup.wait?.isDeclared && { waitReplicas: setup.wait.replicas }),
+      },
       note: (who, what, detail) => {
         this.#note(who, what, detail);
         onEvent?.({ who, what }, this);

@@ -96,6 +96,9 @@ export class PromotionRules {
       Math.max(steadySinceMs(other), other.busy.untilMs) <= steadyMs;
     // After a restart from an AOF the offset is 0 and does not show how much the server has.
     if (!isReachable || other.replication.offset === 0) return;
+    // With `wait_replicas`, a durable AOF has every confirmed write, which a replica may be unable to prove.
+    if (this.#options.policy.waitReplicas !== undefined && candidate === this.#options.committedPrimary())
+      return;
     const { length } = ledger
       .missing(other.entries, candidate.entries, steadyMs)
       .filter((entry) => !ledger.isDiverged(entry));
@@ -113,6 +116,7 @@ export class PromotionRules {
     const busyMs = Math.min(nowMs, busy.untilMs) - busy.sinceMs;
     // Only the local agent can tell busy from dead, so the rule needs a host without any other fault.
     const isOnlyBusy =
+      !former.process.isDead &&
       nowMs < busy.untilMs + SAMPLING_SLACK_MS &&
       steadySinceMs(former) <= busy.sinceMs - STEADY_MS &&
       !exemptions.isSetByStranger(former);
