@@ -4,6 +4,7 @@ import { UNSET_BACKUP_BYTES } from "../../../common/config/schema/modules/backup
 import { presumption } from "../../../common/config/schema/modules/failover-policy.js";
 import type { FailoverPolicy } from "../../../common/config/schema/modules/failover-policy.js";
 import { parseYaml, toData } from "../../../common/config/yaml/document.js";
+import { parseYamlFast } from "../../../common/config/yaml/fast-document.js";
 import { objectOf, preprocess } from "../../../common/config/yaml/preprocess.js";
 import { memoizeByObject } from "../../../common/memoize.js";
 import type { StateView } from "../model.js";
@@ -17,7 +18,9 @@ const policiesOf = memoizeByObject(
   ({ value, yaml }: StateView["config"]): ReadonlyMap<string, FailoverPolicy> => {
     const hasKeys = /max_backup_size|presume_dead_after/.test(yaml);
     const written = hasKeys
-      ? objectOf(preprocess(objectOf(toData(parseYaml(yaml))), new Set()).data["clusters"])
+      ? objectOf(
+          preprocess(objectOf(toData(parseYamlFast(yaml) ?? parseYaml(yaml))), new Set()).data["clusters"],
+        )
       : {};
     const policies = new Map<string, FailoverPolicy>();
     for (const { name, failoverPolicy: stored } of Object.values(value.clusters)) {
@@ -35,7 +38,9 @@ const policiesOf = memoizeByObject(
   },
 );
 
+/** A value that does not parse has a variable, and may have been the former default. */
 function writtenPresumption(value: unknown): Pick<FailoverPolicy, "presumeDeadAfterMs"> | undefined {
-  const presumeDeadAfterMs = value === undefined ? undefined : presumption.safeParse(value).data;
-  return presumeDeadAfterMs === undefined ? undefined : { presumeDeadAfterMs };
+  return value === undefined
+    ? undefined
+    : { presumeDeadAfterMs: presumption.safeParse(value).data ?? 30_000 };
 }

@@ -41,7 +41,8 @@ test("a presume_dead_after of 30 s that an older version stored like the default
     `clusters: {cache: {type: redis, failover_policy: {${setting}}}}`;
   const value = parseConfigText(textWith(""), "test.yaml", {}).replicated;
 
-  const policy = failoverPolicyOf({ config: { value, yaml: textWith("presume_dead_after: 30s") } }, "cache");
-
-  assert.equal(policy.presumeDeadAfterMs, 30_000);
+  for (const written of ["30s", '"${WAIT}"']) {
+    const yaml = textWith(`presume_dead_after: ${written}`);
+    assert.equal(failoverPolicyOf({ config: { value, yaml } }, "cache").presumeDeadAfterMs, 30_000);
+  }
 });

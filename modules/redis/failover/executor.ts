@@ -254,7 +254,7 @@ export class Executor {
     const { leases, observer, journal, clock, replica, log } = this.#options;
     const to = clearance.target;
     if (from === view.policy.externalPrimary) await requireNoSentinels(observer.driverOf(from));
-    await requireAccess(view, to, this.#options);
+    await requireAccess(view, { from, to }, this.#options);
     const record = await this.#begin(view, from, choice, caller);
     let isDemoted = false;
     const pauseMs = await switchOver(observer.driverOf(from), observer.driverOf(to), {

@@ -107,6 +107,13 @@ export class Fencers {
       // Roles may change while the server is not fenced, and its terms would be outdated when it is assigned again.
       if (!isSameMode) this.#memoryStoreFor(key).update({ terms: undefined, isOnThisHost: undefined });
       else this.#start(key, next, fencer);
+      // After a rename, the server is the same process, and replicates from the same one.
+      const [renamed] =
+        [...wanted].find(
+          ([other, each]) => other !== key && each.node.addr === node.node.addr && !this.#entries.has(other),
+        ) ?? [];
+      if (next === undefined && renamed !== undefined)
+        this.#memories.set(renamed, this.#memoryStoreFor(key).read());
     }
     for (const [key, node] of wanted) {
       const { fencer } = this.#entries.get(key) ?? this.#start(key, node);

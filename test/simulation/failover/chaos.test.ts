@@ -152,6 +152,7 @@ const REGRESSIONS = {
   "a primary's host returns without Redis and without its agent": "1002014 --wait-replicas 1",
   "a replica waits for its sync when a primary with min-replicas-to-write is lost": "1005412",
   "a lagging replica catches up while there is no leader": "3001084",
+  "the cluster is renamed while a replica has lost its primary": "3002291 --wait-replicas 1",
   "a firewall resets all connections of the primary": "3000390 --faults 1",
 };
 

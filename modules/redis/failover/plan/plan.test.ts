@@ -996,3 +996,19 @@ test("a server that keeps loading delays the first replica of a new primary only
 
   assert.deepEqual([after(1_000), after(10_000)], ["wait", "attach b:1"]);
 });
+
+test("a primary that restarted fenced counts as stopped, unless it may have been promoted since", () => {
+  const agent = anAgent({ runId: "run", state: "unable", reportedMs: 0 });
+  const lastStatus = { runId: "new", role: "fenced" };
+  const after = (changes: object): string =>
+    planned(
+      [
+        aServer("a:1", null, { agent, lastStatus, respondedMs: 0, ...changes }),
+        aServer("b:1", { role: "fenced" }, { detachedSinceMs: 0 }),
+      ],
+      { withheldSinceMs: 0 },
+    );
+
+  assert.equal(after({}), "begin b:1");
+  assert.match(after({ abortedId: 9 }), /may still accept writes/);
+});

@@ -23,8 +23,11 @@ export function hasClosed(view: ClusterView, server: ServerView): boolean {
   if (status !== null || isLinked(view, server) || !["refused", "silent"].includes(failure?.kind ?? ""))
     return false;
   const evidence = server === view.primary ? view.evidence : undefined;
+  const mayBePromoted = view.inProgress?.to === server.addr || server.abortedId !== undefined;
   const hasRestartedFenced =
-    lastStatus?.role === "fenced" && lastStatus.runId !== (evidence?.runId ?? lastStatus.runId);
+    !mayBePromoted &&
+    lastStatus?.role === "fenced" &&
+    lastStatus.runId !== (evidence?.runId ?? lastStatus.runId);
   if (evidence?.isClosed === true || hasRestartedFenced || lastStatus?.isShuttingDown === true) return true;
   return isClosedByServer === true && haveLinksEndedAt(view, server, probedMs);
 }

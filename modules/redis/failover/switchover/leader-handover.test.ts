@@ -71,3 +71,11 @@ for (const isFailing of [false, true])
     assert.equal(attemptsMs[0], 100);
     assert.ok(attemptsMs.length > 1 && attemptsMs.at(-1) < 10_000, attemptsMs.join());
   });
+
+test("while the primary works, a coordinator hands over once a minute, and tries another successor", async () => {
+  const { successors, cycle } = leader({ c2: BOTH, c3: BOTH });
+
+  for (let afterMs = 0; afterMs < 100_000; afterMs += 500) await cycle(null, { afterMs });
+
+  assert.deepEqual(successors, ["c2", "c3"]);
+});

@@ -20,8 +20,8 @@ export class LeaderHandover {
   readonly #coordinators: CoordinatorProber;
   /** Those of the last minute. */
   #surveys: readonly Survey[] = [];
-  /** All clusters share one survey at a time, because a lost host affects many of them. */
-  #running: Promise<void> | undefined;
+  readonly #running = new Map<string, Promise<void>>();
+  #lastTransfer = { to: "", atMs: -Infinity };
   #successor: (Survey & { readonly id: string }) | undefined;
 
   constructor(
@@ -42,17 +42,20 @@ export class LeaderHandover {
     this.#surveys = this.#surveys.filter(({ atMs }) => nowMs - atMs < TIMING.calmMs);
     const unseen = servers.filter((server) => mayWorkElsewhere(view, server));
     // The next step may be a promotion that passes over the data of a server that is known to work.
-    const isAwaited =
-      isUrgent && unseen.some((each) => hasFreshReport(view, each) && each.agent?.state !== "leading");
-    if (isAwaited) await this.#running;
-    const due = unseen.find((each) => this.#isDue(each, nowMs, isUrgent));
-    if (due !== undefined)
-      this.#running ??= this.#survey(cluster, { addr: due.addr, atMs: nowMs, isUrgent }, signal);
-    if (isAwaited) await this.#running;
+    const awaited = unseen.filter(
+      (each) =>
+        isUrgent && hasFreshReport(view, each) && (each !== primary || each.agent?.state !== "leading"),
+    );
+    const isAwaited = awaited.length > 0;
+    const due = (isAwaited ? awaited : unseen).find((each) => this.#isDue(each, nowMs, isUrgent));
+    // Otherwise the clusters take turns, because a lost host affects many of them.
+    if (due !== undefined && (isAwaited ? !this.#running.has(cluster) : this.#running.size === 0))
+      this.#running.set(cluster, this.#survey(cluster, { addr: due.addr, atMs: nowMs, isUrgent }, signal));
+    if (isAwaited) await this.#running.get(cluster);
     const { addr, atMs = 0, id: to } = this.#successor ?? {};
     if (to === undefined || nowMs - atMs > 3 * TIMING.commandMs || unseen.every((each) => each.addr !== addr))
       return false;
-    this.#successor = undefined;
+    [this.#successor, this.#lastTransfer] = [undefined, { to, atMs: nowMs }];
     const fields = { cluster, addr, to };
     this.#logger.warn("failover.handing_over", {
       ...fields,
@@ -72,7 +75,9 @@ export class LeaderHandover {
     // The pause outlasts a transfer that times out, so that this leader can act between attempts.
     return isUrgent
       ? earlier.length < URGENT_MAX && sinceMs >= TIMING.absentMs
-      : nowMs - probedMs >= TIMING.secondMs && sinceMs >= TIMING.restartMs;
+      : nowMs - probedMs >= TIMING.secondMs &&
+          sinceMs >= TIMING.restartMs &&
+          nowMs - this.#lastTransfer.atMs >= TIMING.calmMs;
   }
 
   /**
@@ -87,12 +92,17 @@ export class LeaderHandover {
         id,
         reached: servers.flatMap(({ addr, failure }) => (failure === "" ? addr : [])),
       }))
+      // The last successor has handed back, perhaps because of another cluster.
+      .toSorted(
+        (left, right) =>
+          Number(left.id === this.#lastTransfer.to) - Number(right.id === this.#lastTransfer.to),
+      )
       .toSorted((left, right) => right.reached.length - left.reached.length);
     const own = results.find(({ id }) => id === ownId)?.reached ?? [];
     const best = results.find(({ reached }) => reached.includes(survey.addr));
     const needed = own.includes(survey.addr) ? Infinity : own.length + (survey.isUrgent ? 0 : 1);
     if (best !== undefined && best.reached.length >= needed) this.#successor = { ...survey, id: best.id };
-    this.#running = undefined;
+    this.#running.delete(cluster);
   }
 }
 

@@ -106,14 +106,15 @@ async function catchUp(from: RedisDriver, to: RedisDriver, clock: Clock): Promis
 
 /**
  * A replica works behind a blocked port, and a leader on its host cannot tell. With a silent server, the other
- * coordinators would need too long to respond. @throws ClusterduckError CONFLICT if none of them can connect.
+ * coordinators would need too long to respond. @throws ClusterduckError CONFLICT if they can connect only to the old primary.
  */
 export async function requireAccess(
-  { name, servers }: ClusterView,
-  target: string,
+  { name, servers, request }: ClusterView,
+  { from, to: target }: { readonly from: string; readonly to: string },
   { coordinators, signal }: { readonly coordinators: CoordinatorProber; readonly signal: AbortSignal },
 ): Promise<void> {
-  if (servers.some(({ failure }) => failure?.kind === "silent")) return;
+  const isForced = request?.kind === "promote" && request.isForced;
+  if (isForced || servers.some(({ failure }) => failure?.kind === "silent")) return;
   const others = coordinators
     .members()
     .slice(1)
@@ -121,7 +122,9 @@ export async function requireAccess(
   const blocked: string[] = [];
   const asked = others.map(async ({ id }) => {
     const probe = await coordinators.probe(id, name, signal);
-    if (!probe.servers.some(({ addr, failure }) => addr === target && failure === "unreachable")) return;
+    const misses = (server: string): boolean =>
+      probe.servers.some(({ addr, failure }) => addr === server && failure === "unreachable");
+    if (!misses(target) || misses(from)) return;
     blocked.push(id);
     throw new Error("unreachable");
   });

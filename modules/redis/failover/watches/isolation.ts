@@ -77,7 +77,8 @@ export class IsolationWatch {
       void this.#runRound(this.#suspicion, nowMs, Math.max(seenMs, nowMs - TIMING.secondMs));
     }
     const { isolation, clearedMs } = this.#suspicion;
-    if (isolation === undefined) return { ...primary, mayBeIsolated: clearedMs === -Infinity };
+    if (isolation === undefined)
+      return { ...primary, mayBeIsolated: clearedMs === -Infinity && nowMs - sinceMs < TIMING.restartMs };
     // The isolation may be older than this leader. Replicas are not at fault for the time since.
     const lostAgoMs = this.#options.clock.wallMs() - (evidence?.lastSeen?.atMs ?? -Infinity);
     const usableMs = Math.max(seenMs, clearedMs, nowMs - lostAgoMs);
