@@ -4,7 +4,6 @@ import { UNSET_BACKUP_BYTES } from "../../../common/config/schema/modules/backup
 import { presumption } from "../../../common/config/schema/modules/failover-policy.js";
 import type { FailoverPolicy } from "../../../common/config/schema/modules/failover-policy.js";
 import { parseYaml, toData } from "../../../common/config/yaml/document.js";
-import { parseYamlFast } from "../../../common/config/yaml/fast-document.js";
 import { objectOf, preprocess } from "../../../common/config/yaml/preprocess.js";
 import { memoizeByObject } from "../../../common/memoize.js";
 import type { StateView } from "../model.js";
@@ -18,9 +17,7 @@ const policiesOf = memoizeByObject(
   ({ value, yaml }: StateView["config"]): ReadonlyMap<string, FailoverPolicy> => {
     const hasKeys = /max_backup_size|presume_dead_after/.test(yaml);
     const written = hasKeys
-      ? objectOf(
-          preprocess(objectOf(toData(parseYamlFast(yaml) ?? parseYaml(yaml))), new Set()).data["clusters"],
-        )
+      ? objectOf(preprocess(objectOf(toData(parseYaml(yaml))), new Set()).data["clusters"])
       : {};
     const policies = new Map<string, FailoverPolicy>();
     for (const { name, failoverPolicy: stored } of Object.values(value.clusters)) {

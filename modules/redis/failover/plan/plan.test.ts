@@ -21,7 +21,6 @@ import {
   someEvidence,
   withTerms,
 } from "../../../../test/support/failover-views.js";
-import { BY_ADOPTION } from "../../../../common/model/redis/failover.js";
 import { nodeRecord } from "../../../../test/support/fake-replica.js";
 import type { Activity } from "../../../../common/model/redis/lease.js";
 import type { ServerStatus } from "../../../../common/redis/status.js";
