@@ -7,33 +7,40 @@ import { parseYaml, toData } from "../../../common/config/yaml/document.js";
 import { objectOf, preprocess } from "../../../common/config/yaml/preprocess.js";
 import { memoizeByObject } from "../../../common/memoize.js";
 import type { StateView } from "../model.js";
+import { clusterConfig } from "../state.js";
 
-export function failoverPolicyOf({ config }: Pick<StateView, "config">, cluster: string): FailoverPolicy {
-  return policiesOf(config).get(cluster) ?? CONFIG_DEFAULTS.failover;
+export function failoverPolicyOf(state: Pick<StateView, "config">, cluster: string): FailoverPolicy {
+  const stored = clusterConfig(state, cluster)?.failoverPolicy ?? CONFIG_DEFAULTS.failover;
+  const written = writtenPolicies(state.config).get(cluster);
+  const hasNoLimit = stored.maxBackupBytes === UNSET_BACKUP_BYTES && written?.hasBackupSize !== true;
+  const policy = hasNoLimit ? withDefaultBackupSize(stored) : stored;
+  return stored.presumeDeadAfterMs === undefined && written?.presumption !== undefined
+    ? { ...policy, ...written.presumption }
+    : policy;
 }
 
+const withDefaultBackupSize = memoizeByObject((policy: FailoverPolicy): FailoverPolicy => ({
+  ...policy,
+  maxBackupBytes: CONFIG_DEFAULTS.failover.maxBackupBytes,
+}));
+
+type Written = {
+  readonly hasBackupSize: boolean;
+  readonly presumption: ReturnType<typeof writtenPresumption>;
+};
+
 /** Only the stored YAML shows whether the operator has set such a key. */
-const policiesOf = memoizeByObject(
-  ({ value, yaml }: StateView["config"]): ReadonlyMap<string, FailoverPolicy> => {
-    const hasKeys = /max_backup_size|presume_dead_after/.test(yaml);
-    const written = hasKeys
-      ? objectOf(preprocess(objectOf(toData(parseYaml(yaml))), new Set()).data["clusters"])
-      : {};
-    const policies = new Map<string, FailoverPolicy>();
-    for (const { name, failoverPolicy: stored } of Object.values(value.clusters)) {
-      if (stored === undefined) continue;
-      const keys = objectOf(objectOf(written[name])["failover_policy"]);
-      const hasNoLimit =
-        stored.maxBackupBytes === UNSET_BACKUP_BYTES && keys["max_backup_size"] === undefined;
-      policies.set(name, {
-        ...stored,
-        ...(hasNoLimit && { maxBackupBytes: CONFIG_DEFAULTS.failover.maxBackupBytes }),
-        ...(stored.presumeDeadAfterMs === undefined && writtenPresumption(keys["presume_dead_after"])),
-      });
-    }
-    return policies;
-  },
-);
+const writtenPolicies = memoizeByObject(({ yaml }: StateView["config"]): ReadonlyMap<string, Written> => {
+  if (!/max_backup_size|presume_dead_after/.test(yaml)) return new Map();
+  const { data } = preprocess(objectOf(toData(parseYaml(yaml))), new Set());
+  return new Map(
+    Object.entries(objectOf(data["clusters"])).map(([name, cluster]) => {
+      const keys = objectOf(objectOf(cluster)["failover_policy"]);
+      const hasBackupSize = keys["max_backup_size"] !== undefined;
+      return [name, { hasBackupSize, presumption: writtenPresumption(keys["presume_dead_after"]) }];
+    }),
+  );
+});
 
 /** A value that does not parse has a variable, and may have been the former default. */
 function writtenPresumption(value: unknown): Pick<FailoverPolicy, "presumeDeadAfterMs"> | undefined {
