@@ -17,7 +17,7 @@ export const CONFIG_DEFAULTS = {
   failover: {
     /** How long a primary is silent before a failover, and how long its lease lasts. Keep it 2 s above any usual pause. */
     downAfterMs: 5_000,
-    /** How long a primary without an agent resets or refuses connections before it is presumed dead. Time for the agent to restart. */
+    /** How long a primary that vanished with its agent is unreachable before it is presumed dead. An agent restarts sooner. */
     presumeDeadAfterMs: 10_000,
     /** How long a busy primary may not respond. Keep it above the run time of the slowest script or command. */
     busyTimeoutMs: 30_000,

@@ -86,9 +86,12 @@ export class Loss {
     if (history.setup.needsReplica && replicas.every((each) => this.#isVisible(each, atMs))) return false;
     const reign = reigns.findLast((each) => each.host === host && each.first.endedMs <= atMs);
     const stopped = { fromMs: reign?.failed?.endedMs ?? Infinity, untilMs: atMs };
-    // Only a leader watches the servers, and one that crashes with the primary must be replaced first.
+    // A power loss closes no connection, and a host that refuses new ones afterwards may only have a firewall.
+    const hasVanished = timeline.downtimes(host, stopped)[0]?.cause === "powerLoss";
     const isWatched = (tickMs: number): boolean =>
+      (!hasVanished || timeline.runs(host, "redis", tickMs) || timeline.runs(host, "agent", tickMs)) &&
       this.#isVisible(host, tickMs) &&
+      // Only a leader watches the servers, and one that crashes with the primary must be replaced first.
       timeline
         .of(host, "coordinator", moment(tickMs))
         .every(({ cause, fromMs }) => cause !== "crash" || tickMs - fromMs >= LIMITS.aftermathMs);

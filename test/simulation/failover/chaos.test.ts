@@ -149,7 +149,7 @@ const REGRESSIONS = {
   "the best replica for a switchover has a blocked port": "1002288 --wait-replicas 1",
   "the link of a primary with min-replicas-to-write flaps": "1003614",
   "a primary loses power while it shuts down": "1003805",
-  "a primary's host returns without Redis and without its agent": "1002014 --wait-replicas 1",
+  "a primary and its agent vanish together, and only their host returns": "1005095",
   "a replica waits for its sync when a primary with min-replicas-to-write is lost": "1005412",
   "a lagging replica catches up while there is no leader": "3001084",
   "the cluster is renamed while a replica has lost its primary": "3002291 --wait-replicas 1",

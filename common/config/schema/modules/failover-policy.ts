@@ -50,7 +50,7 @@ export const failoverPolicy = section({
     .absentIf(DEFAULTS.presumeDeadAfterMs)
     .printedIfAbsent(DEFAULTS.presumeDeadAfterMs)
     .describe(
-      "Replace a primary without an agent this long after its connections were reset or refused, or never (off)",
+      "Replace a primary this long after its connections and its agent's were reset together, or never (off)",
     ),
   maxLagMs: key("max_lag", durationOr(DEFAULTS.maxLagMs, replicationBound)).describe(
     "A replica that lags by more than this is not promoted automatically",

@@ -9,9 +9,6 @@ export function presumedDeadAtMs(view: ClusterView, server: ServerView): number 
   const { presumeDeadAfterMs = CONFIG_DEFAULTS.failover.presumeDeadAfterMs, downAfterMs } = view.policy;
   if (presumeDeadAfterMs === "off") return Infinity;
   if (hasClosed(view, server)) return server.respondedMs + downAfterMs;
-  // Its host has restarted without it, or a firewall keeps all clients out.
-  if (server.failure?.kind === "refused" && !isLinked(view, server))
-    return server.respondedMs + presumeDeadAfterMs;
   const endedMs = server.agent?.endedMs ?? null;
   if (endedMs === null || !hasVanishedWithAgent(view, server, endedMs)) return Infinity;
   return Math.max(endedMs, server.respondedMs) + presumeDeadAfterMs;
