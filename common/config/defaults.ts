@@ -23,7 +23,7 @@ export const CONFIG_DEFAULTS = {
     busyTimeoutMs: 30_000,
     /** The most writes, measured in time, that an automatically promoted replica may lack. */
     maxLagMs: 5_000,
-    /** The longest that a promoted replica may have missed writes while it was disconnected. */
+    /** The longest that a promoted replica may have been disconnected, even if the primary took no writes. */
     maxDisconnectMs: 10_000,
     /** Diverged writes that are discarded without a backup, in replication bytes. Raise it for caches. */
     maxDiscardBytes: 0,

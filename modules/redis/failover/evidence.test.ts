@@ -61,19 +61,17 @@ test("a replica is excluded when its lag passes max_lag, and eligible again when
   assert.equal(watch(1, IN_SYNC), null);
 });
 
-test("a disconnected replica stays eligible while the primary is idle, even if the leader changes meanwhile", () => {
+test("a replica of an idle primary is excluded after max_disconnect, even if the leader changes meanwhile", () => {
   const idle = { bytesPerSecond: 0 };
+  const disconnected: Replica = (offset) => ({ offset });
   const first = leader();
   first.watch(2, IN_SYNC, idle);
-  const disconnected: Replica = () => ({ offset: first.state.offset });
-  assert.equal(first.watch(60, disconnected, idle), null);
+  assert.equal(first.watch(6, disconnected, idle), null);
 
   const second = leader(first.state.committed, first.state.nowMs);
 
-  assert.equal(second.watch(60, disconnected, idle), null);
-  assert.equal(second.watch(3, disconnected), null);
-  assert.equal(second.watch(60, disconnected, idle), null);
-  assert.equal(second.watch(1, disconnected), "disconnected");
+  assert.equal(second.watch(3, disconnected, idle), null);
+  assert.equal(second.watch(2, disconnected, idle), "disconnected");
 });
 
 test("a replica in its first sync has no evidence, and one that was promoted by hand loses it", () => {
@@ -158,5 +156,5 @@ test("the pings of an idle primary do not make a snapshot with its last write to
 
   tracker.recordPrimaryLoss(CONFIG_DEFAULTS.failover);
 
-  assert.equal(tracker.evidence.lastSeen.requiredOffset, lastWrite - 500, "the writes of max_lag");
+  assert.equal(tracker.evidence.lastSeen.requiredOffset, lastWrite);
 });

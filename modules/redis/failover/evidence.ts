@@ -21,8 +21,6 @@ type Sample = {
   readonly offset: number;
   /** The offset without the pings that have followed the last write. */
   readonly writtenOffset: number;
-  /** The `writtenOffset` at `max_lag` before the last write. A replica that has it is not lagging. */
-  readonly requiredOffset: number | undefined;
   readonly aofBytes: number;
 };
 
@@ -52,11 +50,9 @@ export class EvidenceTracker {
   /** Offsets of the primary, oldest first. At most one sample is older than `max_lag`. */
   #samples: Sample[] = [];
   readonly #replicaOffsets = new Map<string, number>();
-  /** When the first write was seen that each server may lack, Unix milliseconds. */
-  readonly #missingSinceMs = new Map<string, number>();
+  /** Since when each server has been out of sync, Unix milliseconds. Its entry forgets that when a sync starts. */
+  readonly #unsyncedSinceMs = new Map<string, number>();
   #seenWallMs = 0;
-  /** When a write was last seen. Replicas lose nothing while the primary is idle, or rejects writes. */
-  #writtenWallMs = 0;
   #syncsEveryWrite = false;
   #keysNotHalvedAtMs = 0;
 
@@ -74,7 +70,6 @@ export class EvidenceTracker {
     const before = this.#evidence;
     const isSameProcess = before?.runId === primary.runId;
     if (!isSameProcess) this.#samples = [];
-    this.#addSample(primary, policy, nowMs, wallMs);
     const lineage = { history: epochsOf(primary, before?.history ?? [], isSameProcess), keys: primary.keys };
     const entries = replicas.flatMap(({ addr, status }) => {
       const earlier = isSameProcess ? before.replicas[addr] : undefined;
@@ -85,7 +80,7 @@ export class EvidenceTracker {
     const known = Object.fromEntries(entries);
     const outdated = replicas
       .map(({ addr }) => addr)
-      .filter((addr) => this.#isOutdated(addr, known[addr], policy));
+      .filter((addr) => this.#isOutdated(addr, known[addr], observation));
     this.#evidence = {
       runId: primary.runId,
       term,
@@ -97,7 +92,7 @@ export class EvidenceTracker {
         agentAbsentAtMs: before?.agentAbsentAtMs ?? Math.round(wallMs),
       }),
     };
-    this.#seenWallMs = wallMs;
+    this.#addSample(primary, policy, nowMs, wallMs);
     this.#syncsEveryWrite = observation.syncsEveryWrite === true;
   }
 
@@ -114,7 +109,6 @@ export class EvidenceTracker {
     const { keys } = primary.status;
     if (keys !== this.#evidence.keys) this.#evidence = { ...this.#evidence, keys };
     this.#addSample(primary.status, policy, primary.probedMs, wallMs);
-    this.#seenWallMs = wallMs;
     return true;
   }
 
@@ -128,7 +122,7 @@ export class EvidenceTracker {
     const last = this.#samples.at(-1);
     if (this.#evidence === undefined || last === undefined || this.#evidence.lastSeen !== undefined) return;
     const settledOffset = this.#offsetAt(last.atMs - SETTLE_MS) ?? 0;
-    const { requiredOffset } = last;
+    const requiredOffset = this.#sampleAt(last.atMs - maxLagMs)?.writtenOffset;
     const required = requiredOffset === undefined ? {} : { requiredOffset };
     // A rewrite may shrink the AOF at any moment, and a power loss may take what the last seconds have added.
     const aofBytes = Math.min(...this.#samples.map((sample) => sample.aofBytes));
@@ -201,18 +195,15 @@ export class EvidenceTracker {
 
   #addSample(primary: ServerStatus, { maxLagMs }: FailoverPolicy, atMs: number, wallMs: number): void {
     const last = this.#samples.at(-1);
-    const isIdle =
-      last !== undefined && primary.hasBacklog && [0, PING_BYTES].includes(primary.offset - last.offset);
-    if (!isIdle) this.#writtenWallMs = wallMs;
+    const isIdle = last !== undefined && [0, PING_BYTES].includes(primary.offset - last.offset);
     this.#samples.push({
       atMs,
       offset: primary.offset,
-      writtenOffset: isIdle ? last.writtenOffset : primary.offset,
-      requiredOffset:
-        (isIdle ? last.requiredOffset : undefined) ?? this.#sampleAt(atMs - maxLagMs)?.writtenOffset,
+      writtenOffset: isIdle && primary.hasBacklog ? last.writtenOffset : primary.offset,
       aofBytes: primary.isAofPending ? 0 : primary.aofBytes,
     });
     while ((this.#samples[1]?.atMs ?? atMs) <= atMs - maxLagMs) this.#samples.shift();
+    this.#seenWallMs = wallMs;
   }
 
   /** The updated evidence about one replica. Undefined if it has not completed a sync from this primary. */
@@ -225,7 +216,7 @@ export class EvidenceTracker {
     const hasSameId = status?.replicationId === primary.replicationId;
     if (hasSameId) this.#replicaOffsets.set(addr, status.offset);
     const offset = this.#replicaOffsets.get(addr) ?? 0;
-    const oldestRequired = this.#samples.at(-1)?.requiredOffset;
+    const oldestRequired = this.#offsetAt(nowMs - policy.maxLagMs);
     const isLagging = oldestRequired !== undefined && offset < oldestRequired;
     const behindSinceMs = known?.behindSinceMs ?? Math.round(this.#seenWallMs || wallMs);
     if (hasSameId && status.isLinkUp) {
@@ -241,7 +232,7 @@ export class EvidenceTracker {
     if (known?.exclusion !== null) return known;
     if (status !== null && status.runId !== known.runId)
       return { ...known, behindSinceMs, exclusion: "restarted" };
-    const isDisconnected = this.#missedMs(addr, known) > policy.maxDisconnectMs;
+    const isDisconnected = wallMs - behindSinceMs > policy.maxDisconnectMs;
     return {
       ...known,
       behindSinceMs,
@@ -252,22 +243,15 @@ export class EvidenceTracker {
   #isOutdated(
     addr: string,
     entry: ReplicaEvidence | undefined,
-    { maxDisconnectMs }: FailoverPolicy,
+    { policy, wallMs }: ReplicationObservation,
   ): boolean {
-    if (entry?.exclusion === null && entry.behindSinceMs === null) this.#missingSinceMs.delete(addr);
-    if (entry?.exclusion === null) return false;
-    return this.#evidence?.outdated?.includes(addr) === true || this.#missedMs(addr, entry) > maxDisconnectMs;
-  }
-
-  /** The time from the first write that a server may lack to the primary's last write. */
-  #missedMs(addr: string, entry: ReplicaEvidence | undefined): number {
-    const offset = this.#replicaOffsets.get(addr);
-    if ((offset ?? -1) >= (this.#samples.at(-1)?.writtenOffset ?? 0)) return 0;
-    // An earlier leader has not recorded when the writes were.
-    const recordedMs = offset === undefined ? entry?.behindSinceMs : undefined;
-    const sinceMs = this.#missingSinceMs.get(addr) ?? recordedMs ?? this.#writtenWallMs;
-    this.#missingSinceMs.set(addr, sinceMs);
-    return this.#writtenWallMs - sinceMs;
+    if (entry?.exclusion === null) {
+      this.#unsyncedSinceMs.delete(addr);
+      return false;
+    }
+    const sinceMs = this.#unsyncedSinceMs.get(addr) ?? entry?.behindSinceMs ?? wallMs;
+    this.#unsyncedSinceMs.set(addr, sinceMs);
+    return this.#evidence?.outdated?.includes(addr) === true || wallMs - sinceMs > policy.maxDisconnectMs;
   }
 
   #offsetAt(atMs: number): number | undefined {

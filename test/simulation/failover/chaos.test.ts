@@ -138,7 +138,6 @@ const REGRESSIONS = {
   "the cluster is renamed while its primary is frozen": "1002213 --wait-replicas 1",
   "a primary without an agent restarts fenced, and then shuts down": "1000127",
   "a replica without an agent restarts, and its primary is replaced": "1003495",
-  "the replicas lack only the writes before min-replicas-to-write took effect": "1001245",
   "a port is blocked while a coordinator is missing": "1000256",
   "a port is blocked while the coordinators are overloaded": "1003633",
   "a port is blocked while the clients are idle": "1000006",

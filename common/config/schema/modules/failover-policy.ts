@@ -56,7 +56,7 @@ export const failoverPolicy = section({
     "A replica that lags by more than this is not promoted automatically",
   ),
   maxDisconnectMs: key("max_disconnect", durationOr(DEFAULTS.maxDisconnectMs, replicationBound)).describe(
-    "A replica that has missed writes for longer while disconnected is not promoted automatically",
+    "A replica that was disconnected for longer is not promoted automatically",
   ),
   maxDiscardBytes: defaulted("max_discard", size, DEFAULTS.maxDiscardBytes).describe(
     "Diverged writes up to this size are discarded without a backup",

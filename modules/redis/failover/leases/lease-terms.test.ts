@@ -28,9 +28,8 @@ test("a replica becomes promotable only after the agent has stored terms that wa
 
 test("a replica is watched from the start of its sync until it has exited or is no longer eligible", () => {
   const refused = { kind: "refused", message: "" };
-  for (const [status, changes, exclusion, isKept, behindMs = 2_000] of [
+  for (const [status, changes, exclusion, isKept] of [
     [null, {}, null, true],
-    [null, {}, null, false, 15_000],
     [null, { failure: refused }, null, false],
     [null, {}, "lagging", false],
     [{}, { unlinkedSinceMs: NOW_MS - 5_000 }, "syncing", true],
@@ -39,9 +38,7 @@ test("a replica is watched from the start of its sync until it has exited or is 
     [{}, { isOutOfService: true }, null, false],
     [{ priority: 0 }, {}, null, false],
   ]) {
-    const evidence = someEvidence({
-      replicas: { "c:1": { runId: "run", behindSinceMs: aView([]).wallMs - behindMs, exclusion } },
-    });
+    const evidence = someEvidence({ replicas: { "c:1": { runId: "run", behindSinceMs: 1, exclusion } } });
     const { watched, promotable } = next({}, "terms", aServer("c:1", status, changes), { evidence });
 
     assert.deepEqual(["c:1" in watched, promotable.includes("c:1")], [isKept, isKept]);

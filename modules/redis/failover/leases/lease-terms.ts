@@ -29,16 +29,15 @@ export function isPromotable({ record, primary, mayBeRestored }: ClusterView, ad
  * @param term The Raft term, which keeps IDs unique after a restore.
  */
 export function nextTerms(view: ClusterView, term: number): CommittedTerms {
-  const { record, primary, evidence, policy, nowMs, wallMs, mayBeRestored } = view;
+  const { record, primary, evidence, policy, nowMs, mayBeRestored } = view;
   const before = record?.replication?.terms;
-  // A replica is watched from the start of its sync, so that it is promotable at the end, and while it is eligible and not long gone.
+  // A replica is watched from the start of its sync, so that it is promotable at the end, and for as long as it is eligible.
   const staysWatched = ({ addr, status, failure, unlinkedSinceMs }: ServerView): boolean =>
     (status?.isLinkUp === true && status.replicationId === primary?.status?.replicationId) ||
     (status?.source === primary?.addr && nowMs - (unlinkedSinceMs ?? nowMs) < policy.maxDisconnectMs) ||
     (before?.watched[addr] !== undefined &&
       failure?.kind !== "refused" &&
-      evidence?.replicas[addr]?.exclusion === null &&
-      wallMs - (evidence.replicas[addr].behindSinceMs ?? wallMs) <= policy.maxDisconnectMs);
+      evidence?.replicas[addr]?.exclusion === null);
   const wanted = wantedTerms(view, primary?.addr ?? "", staysWatched);
   const isStored = primary?.agent?.termsId === before?.id || isOldAgent(primary?.agent ?? null);
   const isUnchanged = before?.leaseMs === wanted.leaseMs && isDeepStrictEqual(before.watched, wanted.watched);

@@ -59,7 +59,7 @@ function primaryShortfall(view: ClusterView, { status }: LiveServer): Shortfall 
 export function replicaShortfall(view: ClusterView, { addr, status }: LiveServer): Shortfall | null {
   if (isFlushed(view.evidence, status))
     return known("is empty, probably after a full sync that did not complete");
-  if (isProvenByPosition(view, addr, status)) return null;
+  if (isProvenByPosition(view, status)) return null;
   const isUnwatched = wasUnwatched(view, addr) && !status.isLinkUp;
   if (!isUnwatched && isProvenByLink(view, addr, status)) return null;
   const recorded = recordedShortfall(view, addr, status);
@@ -88,7 +88,7 @@ function recordedShortfall(view: ClusterView, addr: string, status: ServerStatus
     return status.role === "replica" && status.source !== view.primary?.addr
       ? known(`replicates from ${status.source}`)
       : known("has copied a dataset that is not the primary's");
-  if (isSameProcess) return wasConnected(view, addr, status) ? null : disconnected;
+  if (isSameProcess) return wasConnected(view, status) ? null : disconnected;
   const wasInSync = entry.exclusion === null && entry.behindSinceMs === null;
   // An RDB file may be hours old, so its offset is checked. An AOF has none, but is written continuously.
   if (position !== null)
@@ -124,10 +124,8 @@ export function hasWholeAof(view: ClusterView, status: ServerStatus): boolean {
 }
 
 /** A position is a proof, whatever the leader thought of the replica before. */
-function isProvenByPosition(view: ClusterView, addr: string, status: ServerStatus): boolean {
-  return (
-    wasConnected(view, addr, status) && isAtLeast(positionOf(view, status), requiredPosition(view, status))
-  );
+function isProvenByPosition(view: ClusterView, status: ServerStatus): boolean {
+  return wasConnected(view, status) && isAtLeast(positionOf(view, status), requiredPosition(view, status));
 }
 
 /** The position from which a server lacks at most the writes of `max_lag`. */
@@ -192,12 +190,8 @@ function disconnectedMs(
     : Math.min(linkDownMs, reignMs) - (nowMs - writableMs);
 }
 
-/** While the leader saw the primary, it counted only the time with writes against `max_disconnect`. */
-function wasConnected(view: ClusterView, addr: string, status: ServerStatus): boolean {
-  const { evidence, policy } = view;
-  const unseenMs = (lastWriteWallMs(view) ?? Infinity) - (evidence?.lastSeen?.atMs ?? -Infinity);
-  if (evidence?.replicas[addr]?.exclusion === null && unseenMs <= TIMING.secondMs) return true;
-  return (disconnectedMs(view, status) ?? 0) <= policy.maxDisconnectMs + TIMING.secondMs;
+function wasConnected(view: ClusterView, status: ServerStatus): boolean {
+  return (disconnectedMs(view, status) ?? 0) <= view.policy.maxDisconnectMs + TIMING.secondMs;
 }
 
 /** When the committed primary was last known to accept writes, Unix milliseconds. */
