@@ -15,6 +15,8 @@ export const MAX_FINISHED_FAILOVERS = 200;
 export const MAX_FAILOVER_STEPS = 40;
 /** Per failover record. They identify the reports that an agent repeats. */
 export const MAX_FENCES_PER_PRIMARY = 40;
+/** Per failover record. The oldest are dropped. */
+export const MAX_FORMER_NODES = 16;
 /** Predictions of `failover: observe`. One cluster cannot evict those of another. */
 export const MAX_PREDICTIONS = 2_000;
 export const MAX_FINISHED_RESTARTS = 50;

@@ -4,6 +4,7 @@ import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef, NodeState } from "../../common/model/node.js";
 import { compareText } from "../../common/text/compare-text.js";
 import { keepLast, MAX_EVENTS } from "./bounds.js";
+import { noteFormerNode } from "./failover/former-nodes.js";
 import { soleClaimant } from "./failover/primary.js";
 import type { CommandResult, EventRecord, NodeRecord } from "./model.js";
 import { isActive, sparesMissing } from "./state.js";
@@ -106,6 +107,7 @@ export class ApplyContext {
 
   removeNode(node: NodeRef): void {
     this.#touchNode(node).removed.push(node.addr);
+    noteFormerNode(this.state, node);
     this.state.nodes.delete(nodeKey(node));
   }
 

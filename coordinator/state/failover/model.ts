@@ -37,6 +37,8 @@ export type FailoverRecord = {
   readonly replication?: ReplicationEvidence;
   /** The fences that began while `to` was the primary. Oldest first, bounded. */
   readonly fences?: readonly FenceRecord[];
+  /** The addresses of the nodes that were removed while `to` was the primary. Oldest first, bounded. */
+  readonly formerNodes?: readonly string[];
   /** Another tool has managed the roles since, so `to` is no longer the committed primary. */
   readonly isExpired?: true;
 };

@@ -25,7 +25,9 @@ export function recordElsewhere(
     (record) =>
       record.cluster !== cluster &&
       record.end?.isDone === true &&
-      [record.to, ...Object.keys(record.replication?.replicas ?? {})].some(isNode),
+      [record.to, ...(record.formerNodes ?? []), ...Object.keys(record.replication?.replicas ?? {})].some(
+        isNode,
+      ),
   );
   return newest && primaryRecord(state, newest.cluster);
 }

@@ -59,7 +59,7 @@ function sentinelServes({ stepsMs }: History, sentinel: History, atMs: number): 
 /** Stands in for Sentinel, and demands more: it needs no time, no quorum and no data. */
 function couldServe({ timeline, history, datasets }: Evidence, atMs: number): boolean {
   const running = timeline.servers.filter((host) => timeline.serves(host, atMs));
-  // A server that is stuck in a sync from a lost host takes no other role, whoever manages it.
+  // Redis accepts no role change during a stalled diskless load, from Sentinel either.
   const responding = running.filter(
     (host) => atMs - (datasets.lastRead(host, atMs)?.endedMs ?? 0) <= reactionMs,
   );
