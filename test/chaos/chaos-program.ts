@@ -31,12 +31,11 @@ async function run(options: ChaosOptions): Promise<number> {
   if (options.mode === "list")
     for (const seed of options.seeds) print(`seed ${seed}: ${describe(seed).join("\n  ")}\n`);
   if (options.mode !== "play") return 0;
-  if (options.isSimulated) {
-    const simulators = new Simulators();
+  const simulators = new Simulators();
+  if (options.isSimulated)
     return hunt({ ...options, play: (schedule) => simulators.play(schedule), print }).finally(() =>
       simulators.close(),
     );
-  }
   if (!IS_ISOLATED) return runIsolated(options);
   if (traffic !== null) {
     const { playTraffic } = await import("./traffic/play.js");
@@ -53,8 +52,9 @@ async function run(options: ChaosOptions): Promise<number> {
   return hunt({
     ...options,
     play: (schedule, manager) => playReal(schedule, manager, options.checkout),
+    judge: (...histories) => simulators.judge(...histories),
     print,
-  });
+  }).finally(() => simulators.close());
 }
 
 async function runIsolated({ traffic }: ChaosOptions): Promise<number> {

@@ -17,6 +17,8 @@ import { shrink } from "./shrink.js";
 
 export type Hunt = ChaosOptions & {
   readonly play: (schedule: Schedule, manager: Lab["manager"]) => Promise<Run>;
+  /** The default judges in this process. */
+  readonly judge?: (...histories: Parameters<typeof judge>) => Promise<Judgement>;
   readonly print: (text: string) => void;
 };
 
@@ -143,7 +145,8 @@ async function playOn(
 ): Promise<Played | null> {
   try {
     const run = await options.play(schedule, manager);
-    return { schedule, manager, run, judgement: judge(run.history, (await sentinel)?.run.history) };
+    const judgement = await (options.judge ?? judge)(run.history, (await sentinel)?.run.history);
+    return { schedule, manager, run, judgement };
   } catch (thrown) {
     const message = thrown instanceof Error ? thrown.message : String(thrown);
     const path = saveLog(options, { schedule, manager }, [

@@ -23,6 +23,8 @@ export class Loss {
   readonly #recent: Write;
   readonly #withoutAgent: readonly Period[];
   readonly #wasAlone: boolean;
+  /** The rules ask at every tick of an outage. */
+  readonly #seenStoppedMs = new Map<string, number>();
 
   constructor(evidence: Evidence, write: Write) {
     const last = lastRightfulWrite(evidence, write);
@@ -95,7 +97,13 @@ export class Loss {
       timeline
         .of(host, "coordinator", moment(tickMs))
         .every(({ cause, fromMs }) => cause !== "crash" || tickMs - fromMs >= LIMITS.aftermathMs);
-    return !periodsOf(stopped, isWatched).some((period) => lengthOf(period) >= GLIMPSE_MS);
+    const key = `${stopped.fromMs} ${hasVanished}`;
+    if (!this.#seenStoppedMs.has(key)) {
+      const glimpses = periodsOf({ ...stopped, untilMs: history.endMs }, isWatched);
+      const glimpse = glimpses.find((period) => lengthOf(period) >= GLIMPSE_MS);
+      this.#seenStoppedMs.set(key, (glimpse?.fromMs ?? Infinity) + GLIMPSE_MS);
+    }
+    return atMs < (this.#seenStoppedMs.get(key) ?? Infinity);
   }
 
   /** The server responds to the coordinators, or its host refuses their connections. */
