@@ -204,8 +204,10 @@ class SimulatedLab implements Lab {
   /** The Sentinel port is modelled as the primary in that coordinator's state. */
   async findPrimary(host: Host, timeoutMs: number): Promise<Host | null> {
     const { process, state } = this.#coordinator(host).member;
-    if (!this.#network.talks(APPLICATION, ipOf(host)) || process.activity !== null)
-      return this.sleep(timeoutMs).then(() => null);
+    // A coordinator that is paused responds when it wakes.
+    const woken = new Promise<boolean>((resolve) => process.run(() => resolve(true)));
+    if (!this.#network.talks(APPLICATION, ipOf(host))) return this.sleep(timeoutMs).then(() => null);
+    if (process.activity !== null && !(await Promise.race([woken, this.sleep(timeoutMs)]))) return null;
     const [{ cluster } = { cluster: "" }] = state.nodes.values();
     return process.isDead ? null : this.#hostAt(primaryRecord(state, cluster)?.to);
   }
@@ -240,7 +242,7 @@ class SimulatedLab implements Lab {
       process.freeze(program === "redis" && this.#has(redis, "slowDisk") ? "stuck" : "stopped");
     else if (signal === "SIGCONT") {
       process.wake();
-      if (program === "coordinator") this.#installation.tier.exchangeHeartbeats();
+      if (program === "coordinator") this.#installation.tier.onWake();
     } else if (program === "coordinator") process.kill();
     else if (program === "agent") agent?.kill();
     else if (signal === "SIGTERM") redis.shutDown();

@@ -59,12 +59,17 @@ export class TierModel {
   }
 
   #tick(): void {
-    this.exchangeHeartbeats();
+    this.#exchangeHeartbeats();
     this.#network.clock.after(TICK_MS, () => this.#tick());
   }
 
-  /** Also call it when a coordinator wakes, because it then reads and answers the heartbeats that are waiting. */
-  exchangeHeartbeats(): void {
+  /** A coordinator that wakes reads and answers the heartbeats and the requests that are waiting. */
+  onWake(): void {
+    this.#exchangeHeartbeats();
+    for (const member of this.members) if (member.process.isRunning) member.retryCalls();
+  }
+
+  #exchangeHeartbeats(): void {
     const { clock, random } = this.#network;
     const nowMs = clock.monotonicMs();
     const { leader } = this;
@@ -137,6 +142,7 @@ export class MemberModel {
   #waiting: { readonly index: number; readonly wake: () => void }[] = [];
   #appliedListeners = new Set<(applied: AppliedEntry) => void>();
   #leadershipListeners = new Set<(leadership: Leadership) => void>();
+  readonly #retries = new Set<() => void>();
   process: SimulatedProcess;
   leadership: Leadership = { isLeader: false, leaderId: null, term: 0 };
   lastContactMs: number;
@@ -180,6 +186,7 @@ export class MemberModel {
     this.#appliedListeners = new Set();
     this.#leadershipListeners = new Set();
     this.#waiting = [];
+    this.#retries.clear();
     this.leadership = { isLeader: false, leaderId: null, term: this.term };
     this.lastContactMs = clock.monotonicMs();
   }
@@ -192,6 +199,10 @@ export class MemberModel {
   follow(leaderId: string | null, term: number): void {
     if (this.leadership.leaderId !== leaderId || this.term !== term)
       this.#setLeadership({ isLeader: false, leaderId, term });
+  }
+
+  retryCalls(): void {
+    for (const retry of Array.from(this.#retries)) retry();
   }
 
   catchUp(): void {
@@ -263,8 +274,10 @@ export class MemberModel {
         const { leader } = this.#tier;
         const isReachable = leader !== null && (leader === this || this.#network.talks(leader.id, this.id));
         if (!isReachable) {
-          if (process.monotonicMs() >= untilMs) fail();
-          else process.after(TICK_MS, attempt);
+          if (process.monotonicMs() >= untilMs) return fail();
+          const retry = (): void => void (this.#retries.delete(retry) && attempt());
+          this.#retries.add(retry);
+          process.after(TICK_MS, retry);
           return;
         }
         const index = onLeader();
