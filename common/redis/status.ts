@@ -63,6 +63,8 @@ export type ServerStatus = {
   readonly priority: number;
   /** `min-replicas-to-write` is in effect. */
   readonly hasMinReplicas: boolean;
+  /** It is, and no replica counts, so the server rejects all writes. */
+  readonly lacksReplicas: boolean;
   /** True for a replica with `replica-read-only no`. */
   readonly isWritableReplica: boolean;
 };
@@ -142,6 +144,7 @@ export function statusFrom(fields: InfoLookup, keys: number): ServerStatus {
     backlogStart: hasWholeBacklog ? (numberOf(fields, "repl_backlog_first_byte_offset") ?? null) : null,
     priority: numberOf(fields, "slave_priority") ?? PRIORITY_DEFAULT,
     hasMinReplicas: fields.has("min_slaves_good_slaves"),
+    lacksReplicas: fields.get("min_slaves_good_slaves") === "0",
     isWritableReplica: fields.get("slave_read_only") === "0",
   };
 }

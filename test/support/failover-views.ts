@@ -41,6 +41,7 @@ export function aStatus(changes: Partial<ServerStatus> = {}): ServerStatus {
     backlogStart: null,
     priority: 100,
     hasMinReplicas: false,
+    lacksReplicas: false,
     isWritableReplica: false,
     ...changes,
   };

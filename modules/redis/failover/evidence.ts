@@ -78,9 +78,15 @@ export class EvidenceTracker {
       return entry === undefined ? [] : [[addr, entry] as const];
     });
     const known = Object.fromEntries(entries);
+    const rejection = primary.lacksReplicas
+      ? ((isSameProcess ? before.rejection : undefined) ?? {
+          sinceMs: Math.round(wallMs),
+          requiredOffset: this.#samples[0]?.writtenOffset ?? primary.offset,
+        })
+      : undefined;
     const outdated = replicas
       .map(({ addr }) => addr)
-      .filter((addr) => this.#isOutdated(addr, known[addr], observation));
+      .filter((addr) => this.#isOutdated(addr, known[addr], policy, rejection?.sinceMs ?? wallMs));
     this.#evidence = {
       runId: primary.runId,
       term,
@@ -88,6 +94,7 @@ export class EvidenceTracker {
       replicas: known,
       ...(outdated.length > 0 && { outdated }),
       ...(observation.minReplicas && { minReplicas: observation.minReplicas }),
+      ...(rejection && { rejection }),
       ...(observation.isAgentAbsent === true && {
         agentAbsentAtMs: before?.agentAbsentAtMs ?? Math.round(wallMs),
       }),
@@ -243,7 +250,8 @@ export class EvidenceTracker {
   #isOutdated(
     addr: string,
     entry: ReplicaEvidence | undefined,
-    { policy, wallMs }: ReplicationObservation,
+    policy: FailoverPolicy,
+    wallMs: number,
   ): boolean {
     if (entry?.exclusion === null) {
       this.#unsyncedSinceMs.delete(addr);

@@ -60,6 +60,6 @@ export function findStrangers({ servers, evidence }: ClusterView, primary: LiveS
   };
 }
 
-function isAt({ addr, ip }: ServerView, announced: string): boolean {
+export function isAt({ addr, ip }: ServerView, announced: string): boolean {
   return announced === addr || announced === joinAddress(ip, addr.slice(addr.lastIndexOf(":") + 1));
 }

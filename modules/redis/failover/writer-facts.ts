@@ -3,6 +3,7 @@ import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import type { Witness, Writer, WriterFacts } from "../safety/gate.js";
 import { holdsAllOf } from "../safety/history.js";
 import { confirmationFacts } from "./datasets/confirmed-writes.js";
+import { hasBackup } from "./datasets/overwrites.js";
 import { isPromotable } from "./leases/lease-terms.js";
 import { hasClosed, presumedDeadAtMs } from "./plan/presumption.js";
 import { hasFreshReport, hasProcessExited, hasRestarted } from "./plan/primary-health.js";
@@ -19,7 +20,7 @@ export function writerFacts(view: ClusterView, target: string): WriterFacts {
     replicas: servers
       .filter(isLive)
       .filter(({ addr, status }) => addr === target || (status.role !== "primary" && !status.isLoading))
-      .map((server) => witnessOf(server, serverAt(view, target))),
+      .map((server) => witnessOf(view, server, serverAt(view, target))),
     confirmations: confirmationFacts(view),
   };
 }
@@ -84,9 +85,10 @@ function writerStateOf(view: ClusterView, server: ServerView): Writer["state"] |
   return hasProcessExited(view, server) ? "exited" : "silent";
 }
 
-function witnessOf(server: LiveServer, target: ServerView | undefined): Witness {
+function witnessOf(view: ClusterView, server: LiveServer, target: ServerView | undefined): Witness {
   const { addr, status, detachedSinceMs, queriedMs } = server;
-  const canFollowTarget = isLive(target) && (status.keys === 0 || holdsAllOf(target.status, status));
+  const canFollowTarget =
+    isLive(target) && (status.keys === 0 || holdsAllOf(target.status, status) || hasBackup(view, server));
   return {
     addr,
     detachedSinceMs,

@@ -22,18 +22,18 @@ export function needsBackup(view: ClusterView, server: LiveServer): boolean {
 }
 
 /** Whether the server's present dataset has a backup, or this leader has allowed the current primary to overwrite it. */
-export function mayOverwrite(view: ClusterView, { status, attempts }: LiveServer): boolean {
+export function mayOverwrite(view: ClusterView, server: LiveServer): boolean {
+  return hasBackup(view, server) || server.attempts.allowedOverwrite === overwriteId(view, server.status);
+}
+
+export function hasBackup({ record }: ClusterView, { status, attempts }: LiveServer): boolean {
   const id = datasetId(status);
   // Replicas at one offset need only one backup between them.
-  const isSaved = view.record?.backups?.some(
+  const isSaved = record?.backups?.some(
     ({ datasetId: saved, keys }) =>
-      saved === id || (saved?.endsWith(id.slice(id.indexOf("/"))) === true && keys === status.keys),
+      saved === id || (saved?.endsWith(datasetId({ ...status, runId: "" })) === true && keys === status.keys),
   );
-  return (
-    isSaved === true ||
-    attempts.savedDataset === id ||
-    attempts.allowedOverwrite === overwriteId(view, status)
-  );
+  return isSaved === true || attempts.savedDataset === id;
 }
 
 /** Names a dataset together with the primary that may overwrite it. The next primary may lack writes that this one has. */

@@ -62,7 +62,7 @@ export function replicaShortfall(view: ClusterView, { addr, status }: LiveServer
   if (isProvenByPosition(view, status)) return null;
   const isUnwatched = wasUnwatched(view, addr) && !status.isLinkUp;
   if (!isUnwatched && isProvenByLink(view, addr, status)) return null;
-  const recorded = recordedShortfall(view, addr, status);
+  const recorded = untilRejection(view, addr, status, recordedShortfall(view, addr, status));
   const shortfall = isUnwatched
     ? (recorded ?? unknown("was not watched when the primary was last seen"))
     : recorded;
@@ -99,8 +99,30 @@ function recordedShortfall(view: ClusterView, addr: string, status: ServerStatus
   return hasWholeAof(view, status) ? null : unknown("restarted, and may have lost data");
 }
 
+/** With `min-replicas-to-write`, a primary rejects writes soon after it has lost its replicas, which then miss no more. */
+function untilRejection(
+  view: ClusterView,
+  addr: string,
+  status: ServerStatus,
+  recorded: Shortfall | null,
+): Shortfall | null {
+  const { rejection, replicas, lastSeen } = view.evidence ?? {};
+  const [entry, position] = [replicas?.[addr], positionOf(view, status)];
+  if (recorded?.isKnown !== true || rejection === undefined || entry?.behindSinceMs == null) return recorded;
+  const [isSameProcess, isRecent] = [
+    status.runId === entry.runId,
+    isAtLeast(position, rejection.requiredOffset),
+  ];
+  // Unless the leader saw the primary's end, the primary may have accepted writes again.
+  if (isRecent && isSameProcess && lastSeen !== undefined) return null;
+  const hasKeptData = position === null ? status.linkDownMs === null && status.hasAof : isSameProcess;
+  return isRecent || (hasKeptData && rejection.sinceMs - entry.behindSinceMs <= view.policy.maxLagMs)
+    ? unknown("fell behind shortly before the primary began to reject writes")
+    : recorded;
+}
+
 function snapshotShortfall(view: ClusterView, status: ServerStatus, position: number): Shortfall {
-  return position < (requiredPosition(view, status) ?? 0)
+  return position < (sampledPosition(view, status) ?? 0)
     ? known(
         `restarted from a snapshot that lacks more than ${formatDuration(view.policy.maxLagMs)} of writes (max_lag)`,
       )
@@ -128,15 +150,19 @@ function isProvenByPosition(view: ClusterView, status: ServerStatus): boolean {
   return wasConnected(view, status) && isAtLeast(positionOf(view, status), requiredPosition(view, status));
 }
 
-/** The position from which a server lacks at most the writes of `max_lag`. */
-function requiredPosition(view: ClusterView, { replicationId }: ServerStatus): number | undefined {
+/** A position from which a server lacks at most the writes of `max_lag`. A lower one may suffice too. */
+function requiredPosition(view: ClusterView, status: ServerStatus): number | undefined {
   const { evidence, record, policy } = view;
-  const [own, inherited] = evidence?.history ?? [];
   const reignMs = (lastWriteWallMs(view) ?? Infinity) - (record?.end.atMs ?? 0);
   const isNewPrimary = reignMs <= policy.maxLagMs && record?.replaced !== record?.to;
-  // Under an earlier ID, the same offset may stand for less: a primary without a backlog does not count its writes.
-  const sampled = replicationId === own?.id ? evidence?.lastSeen?.requiredOffset : undefined;
-  return sampled ?? (isNewPrimary ? inherited?.endOffset : undefined) ?? undefined;
+  return (
+    sampledPosition(view, status) ?? (isNewPrimary ? evidence?.history[1]?.endOffset : undefined) ?? undefined
+  );
+}
+
+/** Under an earlier ID, the same offset may stand for less: a primary without a backlog does not count its writes. */
+function sampledPosition({ evidence }: ClusterView, { replicationId }: ServerStatus): number | undefined {
+  return replicationId === evidence?.history[0]?.id ? evidence.lastSeen?.requiredOffset : undefined;
 }
 
 /** False if either offset is unknown. */

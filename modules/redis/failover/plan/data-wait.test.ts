@@ -145,3 +145,26 @@ test("wait_replicas accepts no proof for a replica on which writes have failed",
   assert.equal(after(false), "begin b:1");
   assert.match(after(true), /may hold confirmed writes that b:1 lacks/);
 });
+
+test("the time in which a primary rejects writes does not count against its replicas", () => {
+  const after = (lostMs, status, rejection, changes = {}) => {
+    const { evidence } = recorded({ behindSinceMs: 1_000, exclusion: "disconnected" });
+    const replica = fenced("b:1", { offset: 400, linkDownMs: 600_000, uptimeMs: 900_000, ...status });
+    return planned([exited(lostMs), replica], { evidence: { ...evidence, rejection, ...changes } });
+  };
+  const [soon, late] = [
+    { sinceMs: 4_000, requiredOffset: 400 },
+    { sinceMs: 20_000, requiredOffset: 900 },
+  ];
+
+  assert.equal(after(10_000, {}, soon), "begin b:1");
+  assert.match(after(29_000, {}, soon, { lastSeen: undefined }), /waits for the primary until/);
+  for (const status of [FROM_AOF, fromRdb(400)]) {
+    assert.match(after(29_000, status, soon), /waits for the primary until/);
+    assert.equal(after(30_000, status, soon), "begin b:1");
+    assert.match(after(600_000, status, late), /no replica is eligible/);
+  }
+  for (const status of [EMPTY, fromRdb(100), { replicationId: "foreign" }])
+    assert.match(after(600_000, status, soon), /no replica is eligible/);
+  assert.match(after(600_000, {}, late), /no replica is eligible/);
+});

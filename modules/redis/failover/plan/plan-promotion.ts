@@ -6,6 +6,9 @@ import type { ServerStatus } from "../../../../common/redis/status.js";
 import { isBlank } from "./bootstrap.js";
 import { knownLossBytes } from "./candidates.js";
 import { describeProof, unprovenTarget } from "../reports/confirmed-text.js";
+import { hasBackup } from "../datasets/overwrites.js";
+import { isPromotable } from "../leases/lease-terms.js";
+import { backupLimitReason } from "./plan-backup.js";
 import { hasRestarted } from "./primary-health.js";
 import { unfencedWriter, unwatchedTarget } from "../reports/problems.js";
 import { isLive, serverAt, wait } from "../view.js";
@@ -119,12 +122,27 @@ function planOpening(view: ClusterView, choice: PrimaryChoice, blocked: Blocked)
         blocked.untilMs,
       );
     case "unwatched":
-      return wait("blocked", unwatchedTarget(view, blocked.addr, choice.addr));
+      return planWitness(view) ?? wait("blocked", unwatchedTarget(view, blocked.addr, choice.addr));
     case "expiring":
       return planExpiry(view, choice, blocked);
     default:
       return assertNever(blocked);
   }
+}
+
+/** The agent would notice that a watched replica follows the target. That replica's dataset needs a backup first. */
+function planWitness(view: ClusterView): FailoverAction | null {
+  const witness = view.servers
+    .filter(isLive)
+    .filter(
+      ({ status, attempts }) =>
+        status.role === "fenced" && !status.isLoading && attempts.retryAtMs <= view.nowMs,
+    )
+    .find((server) => server !== view.primary && isPromotable(view, server.addr) && !hasBackup(view, server));
+  if (witness?.attempts.isBackingUp === true) return wait("backingUp");
+  return witness === undefined || backupLimitReason(view, witness) !== null
+    ? null
+    : { kind: "backUp", addr: witness.addr };
 }
 
 /** Detaches the writers' other replicas too, so that none of them confirms a write that the target lacks. */

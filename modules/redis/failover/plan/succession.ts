@@ -19,6 +19,7 @@ import { doubtAbout } from "../datasets/confirmed-writes.js";
 import { isPromotable } from "../leases/lease-terms.js";
 import { positionOf } from "../datasets/lineage.js";
 import { hasProcessExited, isAgentLate } from "./primary-health.js";
+import { offsetSeenAfter } from "../watches/sightings.js";
 import { isLive } from "../view.js";
 import type { ClusterView, LiveServer } from "../view.js";
 
@@ -112,7 +113,12 @@ function primaryStanding(
 }
 
 function replicaStanding(view: ClusterView, server: LiveServer, position: number | null): Standing {
-  if (shortfallOf(view, server) !== null) return "unknown";
+  const shortfall = shortfallOf(view, server);
+  if (shortfall !== null) {
+    // No leader saw the end, but an agent did. The primary is fenced soon after it has lost a promotable replica.
+    const wasInSync = view.evidence?.lastSeen === undefined && isAtLeast(position, offsetSeenAfter(view, 0));
+    return wasInSync && !shortfall.isKnown && isPromotable(view, server.addr) ? "close" : "unknown";
+  }
   if (position === null) return "close";
   if (!isKnownBehind(view, server)) return "current";
   const [lastWriteMs, behindSinceMs] = [
