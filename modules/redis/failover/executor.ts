@@ -17,7 +17,7 @@ import type {
 } from "../../../coordinator/state/failover/model.js";
 import type { Requester } from "../../../coordinator/state/requests.js";
 import type { CoordinatorProber } from "../readiness/coordinator-checks.js";
-import { replicaShortfall } from "./plan/candidates.js";
+import { replicaShortfall } from "./plan/shortfall.js";
 import type { ClusterBackups } from "./datasets/cluster-backups.js";
 import type { Comparisons } from "./datasets/comparisons.js";
 import { describeProof } from "./reports/confirmed-text.js";

@@ -13,7 +13,7 @@ import { clusterConfig } from "../../../coordinator/state/state.js";
 import type { RedisFleet } from "./redis-fleet.js";
 import { assess } from "./reports/assessment.js";
 import type { Assessment } from "./reports/assessment.js";
-import { knownLossBytes } from "./plan/candidates.js";
+import { knownLossBytes } from "./plan/shortfall.js";
 import { DrainedPrimaries } from "./switchover/drained-primaries.js";
 import { LeaderHandover } from "./switchover/leader-handover.js";
 import { relayLeases } from "./leases/lease-relay.js";

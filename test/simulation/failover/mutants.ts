@@ -99,7 +99,7 @@ export const MUTANTS: readonly Mutant[] = [
   ],
   [
     "a copy of a foreign server is eligible",
-    `${FAILOVER}/plan/candidates.ts`,
+    `${FAILOVER}/plan/shortfall.ts`,
     "position === null && (isSameProcess || status.linkDownMs !== null)",
     "false",
   ],
@@ -118,7 +118,7 @@ export const MUTANTS: readonly Mutant[] = [
   ["no replica is eligible", `${FAILOVER}/plan/candidates.ts`, "if (priority === 0)", "if (true)"],
   [
     "every replica is eligible",
-    `${FAILOVER}/plan/candidates.ts`,
+    `${FAILOVER}/plan/shortfall.ts`,
     "!isUnwatched && isProvenByLink(view, addr, status)",
     "true",
   ],

@@ -1,228 +1,65 @@
-/** What each server's dataset may lack, given the `ReplicationEvidence`, and which replicas are eligible. Pure. */
+/** The facts about each server that responds, as a possible primary. They are derived once per view, for all rules. Pure. */
+import { memoizeByObject } from "../../../../common/memoize.js";
 import { TIMING } from "../../../../common/model/redis/failover-timing.js";
-import { formatDuration } from "../../../../common/text/duration.js";
-import { NO_BACKLOG_ID, hasEpoch, hasUnrecordedPromotion, isFlushed } from "../../safety/history.js";
-import { hasLoadedAof } from "../../../../common/redis/status.js";
-import type { ServerStatus } from "../../../../common/redis/status.js";
-import { hasCurrentId, positionOf } from "../datasets/lineage.js";
-import { hasRestarted } from "./primary-health.js";
-import { offsetSeenAfter } from "../watches/sightings.js";
+import type { Dataset } from "../../safety/datasets.js";
+import { hasEpoch, hasUnrecordedPromotion, isFlushed } from "../../safety/history.js";
+import { positionOf } from "../datasets/lineage.js";
+import { isPromotable } from "../leases/lease-terms.js";
 import { isLive } from "../view.js";
 import type { ClusterView, LiveServer, ServerView } from "../view.js";
+import { offsetSeenAfter } from "../watches/sightings.js";
+import { isAgentLate } from "./primary-health.js";
+import {
+  hasWholeAof,
+  isAtLeast,
+  isKnownBehind,
+  isProvenByLink,
+  lastWriteWallMs,
+  shortfallOf,
+} from "./shortfall.js";
+import type { Shortfall } from "./shortfall.js";
 
-/** Why a dataset may be older than the policy allows. */
-export type Shortfall = {
-  /** A phrase that follows the server's address. */
-  readonly text: string;
-  /** The dataset is certainly empty or too old. Otherwise, nothing shows how recent it is. */
-  readonly isKnown: boolean;
+export type Candidate = Dataset & {
+  readonly addr: string;
+  readonly server: LiveServer;
+  /** Null if its dataset is recent enough. */
+  readonly shortfall: Shortfall | null;
+  /** Why it cannot replace the primary without a wait for better data, as a phrase that follows its address. */
+  readonly ineligibility: string | null;
+  /** It is a replica without such a reason. */
+  readonly isEligible: boolean;
+  /** It lacks writes that the leader saw, or was disconnected when the primary accepted its last ones. */
+  readonly isKnownBehind: boolean;
+  /** If it is eligible, it lacks at most the writes that were in flight when the primary was lost. */
+  readonly isUpToDate: boolean;
+  /** It has not been connected to a primary since its start. */
+  readonly hasRestarted: boolean;
+  /** With `wait_for_primary`, a replica that has restarted is assumed to have stopped before its primary did. */
+  readonly defersToPrimary: boolean;
+  /** Replicated writes have failed on the replica, so its offset counts writes that it lacks. */
+  readonly isDamaged: boolean;
+  /** As the primary, it would get no traffic, or would have it against the operator's wish. */
+  readonly isUnwanted: boolean;
+  /** It is about to stop, or its agent may fence it after a promotion. */
+  readonly isDoubtful: boolean;
 };
 
-const known = (text: string): Shortfall => ({ text, isKnown: true });
-const unknown = (text: string): Shortfall => ({ text, isKnown: false });
+type Standing = Dataset["standing"];
 
-/** Some keys expire or are deleted between the last observation and a crash. */
-const KEYS_TOLERANCE = 0.9;
+/** With `wait_for_primary`, the primary stopped last, and may have deleted half of its keys since its replicas stopped. */
+const LAST_STOPPED_KEYS_FACTOR = 2;
 
-export function eligibleReplicas(view: ClusterView): readonly LiveServer[] {
-  return view.servers
-    .filter(isLive)
-    .filter((server) => server !== view.primary && ineligibility(view, server) === null);
+export const candidatesOf = memoizeByObject((view: ClusterView): readonly Candidate[] =>
+  view.servers.filter(isLive).map((server) => factsOf(view, server)),
+);
+
+export function candidateOf(view: ClusterView, server: LiveServer): Candidate {
+  return candidatesOf(view).find((each) => each.server === server) ?? factsOf(view, server);
 }
 
-/** Why a replica cannot replace the primary without a wait for better data, as a phrase that follows its address. */
 export function ineligibility(view: ClusterView, server: ServerView): string | null {
-  if (!isLive(server))
-    return server.failure?.kind === "rejected" ? "rejects the leader's requests" : "does not respond";
-  const { role, isLoading, priority } = server.status;
-  if (role === "other") return "is not a standalone Redis server";
-  if (isLoading) return "is loading its data";
-  if (priority === 0) return "has replica-priority 0";
-  return wasPromotedByUs(view, server) ? null : (replicaShortfall(view, server)?.text ?? null);
-}
-
-/** Null if the dataset is recent enough. */
-export function shortfallOf(view: ClusterView, server: LiveServer): Shortfall | null {
-  return server === view.primary ? primaryShortfall(view, server) : replicaShortfall(view, server);
-}
-
-/** For a primary that is back after a restart or a demotion. */
-function primaryShortfall(view: ClusterView, { status }: LiveServer): Shortfall | null {
-  const position = positionOf(view, status);
-  if (isEmptied(view, status)) return known("is empty");
-  if (position === null) return hasWholeAof(view, status) ? null : unknown("may have lost data");
-  if (!hasRestarted(view, status) || isAtLeast(position, view.evidence?.lastSeen?.offset)) return null;
-  return snapshotShortfall(view, status, position);
-}
-
-/** The rules are in order: proofs first, then what the leader has recorded. */
-export function replicaShortfall(view: ClusterView, { addr, status }: LiveServer): Shortfall | null {
-  if (isFlushed(view.evidence, status))
-    return known("is empty, probably after a full sync that did not complete");
-  if (isProvenByPosition(view, status)) return null;
-  const isUnwatched = wasUnwatched(view, addr) && !status.isLinkUp;
-  if (!isUnwatched && isProvenByLink(view, addr, status)) return null;
-  const recorded = untilRejection(view, addr, status, recordedShortfall(view, addr, status));
-  const shortfall = isUnwatched
-    ? (recorded ?? unknown("was not watched when the primary was last seen"))
-    : recorded;
-  const isBeyondDoubt = isEmptied(view, status) || view.evidence?.outdated?.includes(addr) === true;
-  return shortfall !== null && isBeyondDoubt ? known(shortfall.text) : shortfall;
-}
-
-function recordedShortfall(view: ClusterView, addr: string, status: ServerStatus): Shortfall | null {
-  const { evidence, policy } = view;
-  if (evidence === undefined) return unknown("was not seen in sync with the primary");
-  const entry = evidence.replicas[addr];
-  const position = positionOf(view, status);
-  const disconnected = known(
-    `was disconnected for more than ${formatDuration(policy.maxDisconnectMs)} (max_disconnect)`,
-  );
-  if (entry === undefined || entry.exclusion === "syncing")
-    return unknown("has not completed a sync from the primary");
-  if (entry.exclusion === "lagging")
-    return known(`lagged by more than ${formatDuration(policy.maxLagMs)} (max_lag)`);
-  if (entry.exclusion === "disconnected") return disconnected;
-  const isSameProcess = status.runId === entry.runId;
-  if (position === null && (isSameProcess || status.linkDownMs !== null))
-    return status.role === "replica" && status.source !== view.primary?.addr
-      ? known(`replicates from ${status.source}`)
-      : known("has copied a dataset that is not the primary's");
-  if (isSameProcess) return wasConnected(view, status) ? null : disconnected;
-  const wasInSync = entry.exclusion === null && entry.behindSinceMs === null;
-  // An RDB file may be hours old, so its offset is checked. An AOF has none, but is written continuously.
-  if (position !== null)
-    return wasInSync && isAtLeast(position, evidence.lastSeen?.settledOffset || undefined)
-      ? null
-      : snapshotShortfall(view, status, position);
-  if (!wasInSync) return unknown("restarted, and did not catch up before the primary was lost");
-  return hasWholeAof(view, status) ? null : unknown("restarted, and may have lost data");
-}
-
-/** With `min-replicas-to-write`, a primary rejects writes soon after it has lost its replicas, which then miss no more. */
-function untilRejection(
-  view: ClusterView,
-  addr: string,
-  status: ServerStatus,
-  recorded: Shortfall | null,
-): Shortfall | null {
-  const { rejection, replicas, lastSeen } = view.evidence ?? {};
-  const [entry, position] = [replicas?.[addr], positionOf(view, status)];
-  if (recorded?.isKnown !== true || rejection === undefined || entry?.behindSinceMs == null) return recorded;
-  const [isSameProcess, isRecent] = [
-    status.runId === entry.runId,
-    isAtLeast(position, rejection.requiredOffset),
-  ];
-  // Unless the leader saw the primary's end, the primary may have accepted writes again.
-  if (isRecent && isSameProcess && lastSeen !== undefined) return null;
-  const hasKeptData = position === null ? status.linkDownMs === null && status.hasAof : isSameProcess;
-  return isRecent || (hasKeptData && rejection.sinceMs - entry.behindSinceMs <= view.policy.maxLagMs)
-    ? unknown("fell behind shortly before the primary began to reject writes")
-    : recorded;
-}
-
-function snapshotShortfall(view: ClusterView, status: ServerStatus, position: number): Shortfall {
-  return position < (sampledPosition(view, status) ?? 0)
-    ? known(
-        `restarted from a snapshot that lacks more than ${formatDuration(view.policy.maxLagMs)} of writes (max_lag)`,
-      )
-    : unknown("restarted, and may have lost data");
-}
-
-/** The server has no keys although the cluster had some, and no writes have deleted them. */
-function isEmptied(view: ClusterView, status: ServerStatus): boolean {
-  const hasNothing = status.keys === 0 && !hasLoadedAof(status) && positionOf(view, status) === null;
-  return hasNothing && view.evidence?.keys !== 0;
-}
-
-/**
- * Whether a restarted server has an AOF that shows no sign of damage. Far fewer keys than the primary had in its last
- * second are such a sign, but prove no loss.
- */
-export function hasWholeAof(view: ClusterView, status: ServerStatus): boolean {
-  const { lastSeen, keys = 0 } = view.evidence ?? {};
-  const hasShrunk = lastSeen !== undefined && status.keys < keys * KEYS_TOLERANCE;
-  return status.hasAof && !isEmptied(view, status) && !hasShrunk;
-}
-
-/** A position is a proof, whatever the leader thought of the replica before. */
-function isProvenByPosition(view: ClusterView, status: ServerStatus): boolean {
-  return wasConnected(view, status) && isAtLeast(positionOf(view, status), requiredPosition(view, status));
-}
-
-/** A position from which a server lacks at most the writes of `max_lag`. A lower one may suffice too. */
-function requiredPosition(view: ClusterView, status: ServerStatus): number | undefined {
-  const { evidence, record, policy } = view;
-  const reignMs = (lastWriteWallMs(view) ?? Infinity) - (record?.end.atMs ?? 0);
-  const isNewPrimary = reignMs <= policy.maxLagMs && record?.replaced !== record?.to;
-  return (
-    sampledPosition(view, status) ?? (isNewPrimary ? evidence?.history[1]?.endOffset : undefined) ?? undefined
-  );
-}
-
-/** Under an earlier ID, the same offset may stand for less: a primary without a backlog does not count its writes. */
-function sampledPosition({ evidence }: ClusterView, { replicationId }: ServerStatus): number | undefined {
-  return replicationId === evidence?.history[0]?.id ? evidence.lastSeen?.requiredOffset : undefined;
-}
-
-/** False if either offset is unknown. */
-export function isAtLeast(position: number | null, offset: number | undefined): boolean {
-  return position !== null && offset !== undefined && position >= offset;
-}
-
-/** Without coordinators, the primary may have accepted writes for any length of time after losing such a replica. */
-function wasUnwatched({ mode, record, primary, evidence }: ClusterView, addr: string): boolean {
-  const terms = record?.replication?.terms;
-  const isUnobserved = primary?.writableMs === null && evidence?.lastSeen === undefined;
-  return mode === "auto" && isUnobserved && terms !== undefined && terms.watched[addr] === undefined;
-}
-
-/** Whether a replica's link status proves that it caught up after the leader's last observation. */
-export function isProvenByLink(view: ClusterView, addr: string, status: ServerStatus): boolean {
-  const { evidence, policy } = view;
-  const entry = evidence?.replicas[addr];
-  // The replica may have caught up since it was excluded, which only the agents show if the leader was lost.
-  const isExcluded = (entry?.exclusion ?? "syncing") !== "syncing";
-  const required =
-    evidence?.lastSeen?.settledOffset ?? (isExcluded ? offsetSeenAfter(view, entry?.behindSinceMs ?? 0) : 0);
-  const id = evidence?.history[0]?.id;
-  const releasedId = evidence?.replicas[addr]?.releasedId ?? status.replicationId;
-  // A primary takes a new ID when its first replica connects, which the leader may not have seen yet.
-  const hasSynced =
-    id === undefined ||
-    hasCurrentId(view, status) ||
-    (id === NO_BACKLOG_ID && releasedId !== status.replicationId);
-  const sinceLossMs = view.nowMs - (view.primary?.respondedMs ?? view.nowMs);
-  return (
-    status.role !== "primary" &&
-    status.hasBacklog &&
-    hasSynced &&
-    status.linkDownMs !== null &&
-    (disconnectedMs(view, status) ?? status.linkDownMs - sinceLossMs) <=
-      policy.maxDisconnectMs + TIMING.secondMs &&
-    isAtLeast(status.offset, required)
-  );
-}
-
-/** How long a replica's link was down while the committed primary accepted writes. Null if unknown. */
-function disconnectedMs(
-  { primary, record, nowMs, wallMs }: ClusterView,
-  { linkDownMs }: ServerStatus,
-): number | null {
-  const writableMs = primary?.writableMs ?? null;
-  const reignMs = wallMs - (record?.end.atMs ?? -Infinity);
-  return linkDownMs === null || writableMs === null
-    ? null
-    : Math.min(linkDownMs, reignMs) - (nowMs - writableMs);
-}
-
-function wasConnected(view: ClusterView, status: ServerStatus): boolean {
-  return (disconnectedMs(view, status) ?? 0) <= view.policy.maxDisconnectMs + TIMING.secondMs;
-}
-
-/** When the committed primary was last known to accept writes, Unix milliseconds. */
-export function lastWriteWallMs({ primary, nowMs, wallMs }: ClusterView): number | null {
-  return primary?.writableMs == null ? null : wallMs - (nowMs - primary.writableMs);
+  if (isLive(server)) return candidateOf(view, server).ineligibility;
+  return server.failure?.kind === "rejected" ? "rejects the leader's requests" : "does not respond";
 }
 
 /** Whether the target of the failover in progress is already promoted. It may have accepted writes since. */
@@ -240,36 +77,87 @@ export function wasPromotedByUs(
   );
 }
 
-/** How much of the replication stream that the leader last saw on the primary a server lacks. 0 if that is unknown. */
-export function knownLossBytes(view: ClusterView, status: ServerStatus): number {
-  return Math.max(0, (view.evidence?.lastSeen?.offset ?? 0) - (positionOf(view, status) ?? Infinity));
+function factsOf(view: ClusterView, server: LiveServer): Candidate {
+  const { addr, status } = server;
+  const isPrimary = server === view.primary;
+  const position = comparablePosition(view, server);
+  const shortfall = shortfallOf(view, server);
+  const objection = objectionTo(view, server, shortfall);
+  const data = { server, position, shortfall, isKnownBehind: isKnownBehind(view, server) };
+  const hasRestarted = isRestartedReplica(view, server);
+  const hasStoppedLast =
+    isPrimary && view.servers.filter(isLive).some((each) => each !== server && defersToPrimary(view, each));
+  return {
+    ...data,
+    addr,
+    offset: status.offset,
+    keys: status.keys * (hasStoppedLast && status.hasAof ? LAST_STOPPED_KEYS_FACTOR : 1),
+    standing: isPrimary ? primaryStanding(view, server, position) : replicaStanding(view, data),
+    ineligibility: objection,
+    isEligible: !isPrimary && objection === null,
+    isUpToDate: view.inProgress?.to === addr || (!hasRestarted && !data.isKnownBehind),
+    hasRestarted,
+    defersToPrimary: defersToPrimary(view, server),
+    isDamaged: status.hasFailedWrites && !isPrimary,
+    isUnwanted: server.isOutOfService || status.priority === 0,
+    isDoubtful: server.agent?.isStopping === true || isAgentLate(view, server),
+  };
 }
 
-/** The replica lacks writes that the leader saw, or was disconnected when the primary accepted its last ones. */
-export function isKnownBehind(view: ClusterView, { addr, status }: LiveServer): boolean {
-  const behindSinceMs = view.evidence?.replicas[addr]?.behindSinceMs ?? null;
-  const wasSeenBehind = behindSinceMs !== null;
-  // The leader was lost with the primary, so only the agents can show that the replica has caught up since.
-  if (view.evidence?.lastSeen === undefined)
-    return wasSeenBehind && !isAtLeast(positionOf(view, status), offsetSeenAfter(view, behindSinceMs));
-  return (
-    // The last moments do not count, because they may be in transit on a working link.
-    (positionOf(view, status) ?? Infinity) < view.evidence.lastSeen.settledOffset ||
-    (wasSeenBehind && (disconnectedMs(view, status) ?? 0) > TIMING.secondMs)
-  );
+function objectionTo(view: ClusterView, server: LiveServer, shortfall: Shortfall | null): string | null {
+  const { role, isLoading, priority } = server.status;
+  if (role === "other") return "is not a standalone Redis server";
+  if (isLoading) return "is loading its data";
+  if (priority === 0) return "has replica-priority 0";
+  return wasPromotedByUs(view, server) ? null : (shortfall?.text ?? null);
 }
 
-/** Whether an eligible replica lacks at most the writes that were in flight when the primary was lost. */
-export function isUpToDate(view: ClusterView, server: LiveServer): boolean {
-  if (view.inProgress?.to === server.addr) return true;
-  return !isRestartedReplica(view, server) && !isKnownBehind(view, server);
+function comparablePosition(view: ClusterView, { addr, status }: LiveServer): number | null {
+  const { evidence } = view;
+  const position = positionOf(view, status);
+  if (position !== null) return position;
+  if (evidence !== undefined) return isProvenByLink(view, addr, status) ? status.offset : null;
+  // Without a recorded history, offsets are still comparable, because they continue across promotions.
+  const hasOffset = status.offset > 0 || (status.hasBacklog && status.role !== "primary");
+  return hasOffset && !isFlushed(evidence, status) ? status.offset : null;
 }
 
-/** With `wait_for_primary`, a replica that has restarted is assumed to have stopped before its primary did. */
-export function defersToPrimary(view: ClusterView, server: LiveServer): boolean {
+function primaryStanding(
+  view: ClusterView,
+  { status, agent }: LiveServer,
+  position: number | null,
+): Standing {
+  const { evidence } = view;
+  if (position !== null)
+    return isAtLeast(position, evidence?.lastSeen?.settledOffset) ? "current" : "unknown";
+  if (!hasWholeAof(view, status)) return "unknown";
+  // An AOF survives a crash of the process whole, but not a power loss.
+  const hasHostKeptRunning = evidence !== undefined && agent?.formerRunId === evidence.runId;
+  return hasHostKeptRunning ? "current" : "close";
+}
+
+function replicaStanding(
+  view: ClusterView,
+  replica: Pick<Candidate, "server" | "position" | "shortfall" | "isKnownBehind">,
+): Standing {
+  const { server, position, shortfall } = replica;
+  if (shortfall !== null) {
+    // No leader saw the end, but an agent did. The primary is fenced soon after it has lost a promotable replica.
+    const wasInSync = view.evidence?.lastSeen === undefined && isAtLeast(position, offsetSeenAfter(view, 0));
+    return wasInSync && !shortfall.isKnown && isPromotable(view, server.addr) ? "close" : "unknown";
+  }
+  if (position === null) return "close";
+  if (!replica.isKnownBehind) return "current";
+  const lastWriteMs = lastWriteWallMs(view);
+  const behindSinceMs = view.evidence?.replicas[server.addr]?.behindSinceMs;
+  if (lastWriteMs === null || behindSinceMs == null) return "recent";
+  return lastWriteMs - behindSinceMs <= 2 * TIMING.secondMs ? "close" : "recent";
+}
+
+function defersToPrimary(view: ClusterView, server: LiveServer): boolean {
   return view.policy.waitForPrimaryMs !== undefined && isRestartedReplica(view, server);
 }
 
-export function isRestartedReplica({ evidence }: ClusterView, { addr, status }: LiveServer): boolean {
+function isRestartedReplica({ evidence }: ClusterView, { addr, status }: LiveServer): boolean {
   return status.linkDownMs === null && evidence?.replicas[addr]?.runId !== status.runId;
 }

@@ -1,16 +1,10 @@
 /** How long a failover waits for servers that may hold newer data than the best one that responds. Pure. */
 import { TIMING } from "../../../../common/model/redis/failover-timing.js";
-import {
-  defersToPrimary,
-  eligibleReplicas,
-  isKnownBehind,
-  isRestartedReplica,
-  isUpToDate,
-  shortfallOf,
-} from "./candidates.js";
+import { candidatesOf } from "./candidates.js";
+import type { Candidate } from "./candidates.js";
 import { positionOf } from "../datasets/lineage.js";
 import { isLive } from "../view.js";
-import type { ClusterView, LiveServer, ServerView } from "../view.js";
+import type { ClusterView, ServerView } from "../view.js";
 
 export type DataWait = {
   /** The servers that are worth the wait. */
@@ -50,10 +44,10 @@ function positionLimitOf({ evidence }: ClusterView, { addr, failure, attempts }:
 }
 
 /** Null if `best` can be promoted without giving up data that a missing server may hold. The rules are in order. */
-export function dataWaitFor(view: ClusterView, primary: ServerView, best: LiveServer): DataWait | null {
+export function dataWaitFor(view: ClusterView, primary: ServerView, best: Candidate): DataWait | null {
   const { policy, nowMs, evidence, inProgress } = view;
-  const shortfall = shortfallOf(view, best);
-  const eligible = eligibleReplicas(view);
+  const { shortfall } = best;
+  const eligible = candidatesOf(view).filter(({ isEligible }) => isEligible);
   const missing = view.servers
     .filter((server) => isMember(server) && server.status?.isLoading !== false)
     .filter(
@@ -73,7 +67,7 @@ export function dataWaitFor(view: ClusterView, primary: ServerView, best: LiveSe
   if (eligible.length > 0) {
     const witnesses = shortfall === null ? [best, ...eligible] : eligible;
     // A primary that has run in isolation has had its time to return.
-    if (primary.isolation !== undefined || witnesses.some((server) => isUpToDate(view, server))) return null;
+    if (primary.isolation !== undefined || witnesses.some(({ isUpToDate }) => isUpToDate)) return null;
     return waitFor(Math.min(...witnesses.map((server) => patienceMs(view, primary, server))));
   }
   if (view.servers.every((server) => missing.includes(server) || !mayBePrimary(server)))
@@ -83,16 +77,16 @@ export function dataWaitFor(view: ClusterView, primary: ServerView, best: LiveSe
   // An earlier leader has waited already.
   if (inProgress?.to === best.addr) return null;
   // Hosts that have lost power together do not return together.
-  const sinceMs = Math.max(lostMs(primary), nowMs - best.status.uptimeMs);
+  const sinceMs = Math.max(lostMs(primary), nowMs - best.server.status.uptimeMs);
   return waitFor(policy.waitForPrimaryMs ?? longWaitMs(view), sinceMs);
 }
 
 /** How long the primary's return is awaited before an eligible replica that may lack writes replaces it. */
-function patienceMs(view: ClusterView, primary: ServerView, replica: LiveServer): number {
-  if (!isRestartedReplica(view, replica)) return shortWaitMs(view);
-  if (defersToPrimary(view, replica)) return view.policy.waitForPrimaryMs as number;
+function patienceMs(view: ClusterView, primary: ServerView, replica: Candidate): number {
+  if (!replica.hasRestarted) return shortWaitMs(view);
+  if (replica.defersToPrimary) return view.policy.waitForPrimaryMs as number;
   // Otherwise, the replica may have stopped long before the primary.
-  const haveBothLostPower = primary.failure?.kind === "silent" && !isKnownBehind(view, replica);
+  const haveBothLostPower = primary.failure?.kind === "silent" && !replica.isKnownBehind;
   return haveBothLostPower ? shortWaitMs(view) : longWaitMs(view);
 }
 

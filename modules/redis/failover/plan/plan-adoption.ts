@@ -6,7 +6,7 @@ import { chooseFirstPrimary, incompleteView, missingServers } from "./bootstrap.
 import { planCommit, planRecord } from "./plan-promotion.js";
 import { isServing, mayBeSlow } from "./primary-health.js";
 import { waitForOperator } from "../reports/problems.js";
-import { datasetOf } from "./succession.js";
+import { candidateOf } from "./candidates.js";
 import { isLive, serverAt, wait } from "../view.js";
 import type { FailoverAction, ClusterView, LiveServer, PrimaryChoice, ServerView } from "../view.js";
 
@@ -105,8 +105,9 @@ function planAfterRestore(view: ClusterView, primary: ServerView): FailoverActio
   const [root, second] = rootsWithReplicas.length > 0 ? rootsWithReplicas : primaries;
   // A root that has restarted since may hold less than the servers that are not connected to it.
   const candidate = root !== undefined && second === undefined ? root : primary;
+  const unrecorded = { ...view, evidence: undefined };
   const dataOf = (server: LiveServer): Dataset => ({
-    ...datasetOf({ ...view, evidence: undefined }, server),
+    ...candidateOf(unrecorded, server),
     standing: "unknown",
   });
   const newer = isLive(candidate)

@@ -4,7 +4,7 @@ import { clear } from "../../safety/gate.js";
 import type { Blocked, Clearance } from "../../safety/gate.js";
 import type { ServerStatus } from "../../../../common/redis/status.js";
 import { isBlank } from "./bootstrap.js";
-import { knownLossBytes } from "./candidates.js";
+import { knownLossBytes } from "./shortfall.js";
 import { describeProof, unprovenTarget } from "../reports/confirmed-text.js";
 import { hasBackup } from "../datasets/overwrites.js";
 import { isPromotable } from "../leases/lease-terms.js";

@@ -50,7 +50,7 @@ export function missingProof(view: ClusterView, afterMs = view.policy.downAfterM
   if (policy.waitReplicas === undefined || primary === undefined || isServing(view, primary)) return null;
   const isKnownLost = evidence?.lastSeen !== undefined || primary.node.state === "down";
   const writableMs = primary.writableMs ?? (isKnownLost ? -Infinity : primary.respondedMs);
-  const best = nowMs - writableMs < afterMs ? undefined : successorOf(view);
+  const best = nowMs - writableMs < afterMs ? undefined : successorOf(view)?.server;
   const doubt = best === undefined ? null : doubtAbout(view, best.addr);
   return best === undefined || doubt === null ? null : unprovenTarget(view, best.addr, doubt);
 }

@@ -4,7 +4,7 @@ import { BY_AUTO_FAILOVER } from "../../../../common/model/redis/failover.js";
 import { formatUtcTime } from "../../../../common/text/time-format.js";
 import { holdsAllOf } from "../../safety/history.js";
 import { andList } from "../../../../common/text/name-list.js";
-import { eligibleReplicas, shortfallOf, wasPromotedByUs } from "./candidates.js";
+import { candidateOf, wasPromotedByUs } from "./candidates.js";
 import { dataWaitFor, isAwaited } from "./data-wait.js";
 import { doubtAbout } from "../datasets/confirmed-writes.js";
 import { hasCurrentId } from "../datasets/lineage.js";
@@ -21,7 +21,7 @@ import {
 } from "./primary-health.js";
 import { waitForOperator } from "../reports/problems.js";
 import { nextRoleChangeMs } from "../role-changes.js";
-import { isUnwanted, rankCandidates, successorOf } from "./succession.js";
+import { rankCandidates, successorOf } from "./succession.js";
 import { isLive, wait } from "../view.js";
 import type { ClusterView, FailoverAction, LiveServer, PrimaryChoice, ServerView } from "../view.js";
 
@@ -88,7 +88,8 @@ function planResume(view: ClusterView, primary: LiveServer): FailoverAction {
   const { addr, status, attempts } = primary;
   const isRefenced =
     isAgentLate(view, primary) && view.nowMs - (attempts.roleChanges?.atMs ?? -Infinity) < TIMING.restartMs;
-  const twin = rankCandidates(view, eligibleReplicas(view))
+  const twin = rankCandidates(view, ({ isEligible }) => isEligible)
+    .map(({ server }) => server)
     .filter((each) => holdsAllOf(each.status, status))
     .find((each) => each.addr === view.inProgress?.to || (isRefenced && !isAgentLate(view, each)));
   if (twin !== undefined)
@@ -108,17 +109,18 @@ function planSuccession(view: ClusterView, primary: ServerView, cause: Cause): F
   const { nowMs, wallMs } = view;
   const noReplica = `${cause.reason}, and no replica is eligible for automatic failover`;
   if (view.servers.some((server) => isAwaited(view, primary, server))) return { kind: "probeAgain" };
-  const best = successorOf(view);
-  if (best === undefined) return waitForOperator(view, noReplica);
+  const successor = successorOf(view);
+  if (successor === undefined) return waitForOperator(view, noReplica);
+  const { server: best, shortfall } = successor;
   const doubt = doubtAbout(view, best.addr);
   if (doubt !== null) return planProof(view, best, doubt, cause.reason);
-  const dataWait = dataWaitFor(view, primary, best);
+  const dataWait = dataWaitFor(view, primary, successor);
   if (dataWait === null)
     return planAutoPromotion(view, best, { ...cause, reason: cause.reason + comparisonOf(primary, best) });
   const { untilMs } = dataWait;
   const holders = andList(dataWait.missing.map(({ addr }) => addr));
   if (nowMs >= untilMs) {
-    const risk = `${best.addr} ${shortfallOf(view, best)?.text ?? "may lack the last writes"}`;
+    const risk = `${best.addr} ${shortfall?.text ?? "may lack the last writes"}`;
     const reason = `${cause.reason}. ${risk}. Newer writes may remain on ${holders}. A server that returns with them is backed up`;
     return planAutoPromotion(view, best, { ...cause, reason });
   }
@@ -129,7 +131,7 @@ function planSuccession(view: ClusterView, primary: ServerView, cause: Cause): F
       isPrimaryMissing ? noReplica : `${cause.reason} and may have lost data that ${holders} still holds`,
     );
   const until = formatUtcTime(wallMs + untilMs - nowMs, wallMs);
-  const situation = `${cause.reason}. ${best.addr} ${shortfallOf(view, best)?.isKnown === true ? "lacks" : "may lack"} writes, so failover waits for ${isPrimaryMissing ? "the primary" : holders} until ${until}, and then promotes ${best.addr}`;
+  const situation = `${cause.reason}. ${best.addr} ${shortfall?.isKnown === true ? "lacks" : "may lack"} writes, so failover waits for ${isPrimaryMissing ? "the primary" : holders} until ${until}, and then promotes ${best.addr}`;
   return { ...waitForOperator(view, situation), untilMs };
 }
 
@@ -143,7 +145,8 @@ function comparisonOf(primary: ServerView, best: LiveServer): string {
 
 function planAutoPromotion(view: ClusterView, server: LiveServer, cause: Cause): FailoverAction {
   const { problem, retryAtMs } = server.attempts;
-  const isInterim = server === view.primary ? view.record?.isInterim === true : isUnwanted(server);
+  const isInterim =
+    server === view.primary ? view.record?.isInterim === true : candidateOf(view, server).isUnwanted;
   return view.nowMs < retryAtMs
     ? wait("backingOff", problem, retryAtMs)
     : planPromotion(view, {

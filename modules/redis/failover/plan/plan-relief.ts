@@ -1,15 +1,15 @@
 /** Switches over from a primary that works, but should not stay. Pure. */
 import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import { BY_AUTO_FAILOVER } from "../../../../common/model/redis/failover.js";
-import { eligibleReplicas } from "./candidates.js";
+import type { Candidate } from "./candidates.js";
 import { planSwitchover } from "./plan-promotion.js";
 import { hasFreshReport } from "./primary-health.js";
-import { isDamaged, isDoubtful, isUnwanted, rankCandidates } from "./succession.js";
+import { rankCandidates } from "./succession.js";
 import type { ClusterView, FailoverAction, LiveServer, PrimaryChoice } from "../view.js";
 import { isFenceable } from "../writer-facts.js";
 
 type Relief = Pick<PrimaryChoice, "reason" | "isForStall"> & {
-  readonly accepts: (replica: LiveServer) => boolean;
+  readonly accepts: (replica: Candidate) => boolean;
 };
 
 /** Null if the primary stays. */
@@ -17,9 +17,9 @@ export function planRelief(view: ClusterView, primary: LiveServer): FailoverActi
   const relief = view.mode === "auto" ? reliefOf(view, primary) : null;
   if (relief === null) return null;
   const { accepts, ...cause } = relief;
-  const best = rankCandidates(view, eligibleReplicas(view))
-    .filter(({ status, attempts }) => status.isLinkUp && attempts.switchoverAtMs <= view.nowMs)
-    .filter(({ status }) => status.replicationId === primary.status.replicationId)
+  const best = rankCandidates(view, ({ isEligible }) => isEligible)
+    .filter(({ server: { status, attempts } }) => status.isLinkUp && attempts.switchoverAtMs <= view.nowMs)
+    .filter(({ server: { status } }) => status.replicationId === primary.status.replicationId)
     .find(accepts);
   return best === undefined
     ? null
@@ -28,8 +28,8 @@ export function planRelief(view: ClusterView, primary: LiveServer): FailoverActi
 
 function reliefOf(view: ClusterView, primary: LiveServer): Relief | null {
   const { addr, isRejectingWrites, node } = primary;
-  const isSound = (replica: LiveServer): boolean =>
-    !isUnwanted(replica) && !isDoubtful(view, replica) && !isDamaged(view, replica);
+  const isSound = ({ isUnwanted, isDoubtful, isDamaged }: Candidate): boolean =>
+    !isUnwanted && !isDoubtful && !isDamaged;
   if (isRejectingWrites && node.overlay === null && view.wallMs >= view.cooldownUntilMs)
     return {
       reason: `${addr} rejected writes because it cannot save its data`,
@@ -41,7 +41,7 @@ function reliefOf(view: ClusterView, primary: LiveServer): Relief | null {
   if (view.nowMs >= handoverDueMs(view, primary))
     return {
       reason: `${addr} has lost its agent, so it could not be replaced if its host failed too`,
-      accepts: (replica) => isSound(replica) && isFenceable(replica),
+      accepts: (replica) => isSound(replica) && isFenceable(replica.server),
     };
   return null;
 }

@@ -3,12 +3,13 @@ import { formatCause } from "../../../../common/display/cause-text.js";
 import { counted } from "../../../../common/text/plural.js";
 import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import { compareData } from "../../safety/datasets.js";
-import { wasPromotedByUs } from "./candidates.js";
+import { candidateOf, wasPromotedByUs } from "./candidates.js";
+import type { Candidate } from "./candidates.js";
 import { doubtAbout } from "../datasets/confirmed-writes.js";
 import { planExternalRequest } from "./external-primary.js";
 import { planPromotion, planSwitchover } from "./plan-promotion.js";
 import { agentExpectedUntilMs, isAgentLate, isServing, mayBeSlow } from "./primary-health.js";
-import { datasetOf, isDamaged, isUnwanted, rankCandidates } from "./succession.js";
+import { rankCandidates } from "./succession.js";
 import { isForeignPrimary, isLive, serverAt, wait } from "../view.js";
 import type { FailoverAction, ClusterView, LiveServer, OperatorRequest, SwitchOverFrom } from "../view.js";
 
@@ -69,23 +70,24 @@ function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): 
   const others = view.servers.filter((server) => server !== target && !isForeignPrimary(server));
   if (others.some((server) => mayBeSlow(view, server) && server.node.state !== "down"))
     return { kind: "probeAgain" };
-  const own = datasetOf(view, target);
-  const isNewer = (server: LiveServer): boolean =>
-    !isDamaged(view, server) && compareData(datasetOf(view, server), own) > 0;
-  const [ahead] = rankCandidates(view, others.filter(isLive).filter(isNewer));
+  const own = candidateOf(view, target);
+  const [ahead] = rankCandidates(
+    view,
+    (each) => others.includes(each.server) && !each.isDamaged && compareData(each, own) > 0,
+  );
   // If the other server is unproven too, the gate explains both.
   const isBetter =
     ahead !== undefined && (doubtAbout(view, ahead.addr) === null || doubtAbout(view, addr) === null);
   if (isBetter && !isForced && !wasPromotedByUs(view, target))
     return refuse(
-      describeLead(view, ahead, target),
+      describeLead(ahead, own),
       `Promote ${ahead.addr}, or accept the loss of its newer writes and repeat the command with --force`,
     );
   return planPromotion(view, choice, isForced);
 }
 
-function describeLead(view: ClusterView, ahead: LiveServer, behind: LiveServer): string {
-  const [more, less] = [datasetOf(view, ahead), datasetOf(view, behind)];
+function describeLead(more: Candidate, less: Candidate): string {
+  const [ahead, behind] = [more.server, less.server];
   const bytes =
     more.position === null || less.position === null
       ? 0
@@ -106,13 +108,13 @@ function planSwitchOverFrom(
       ? refuse(`${from.addr} is the primary, but accepts no writes at the moment`, "duckctl status")
       : wait("settled");
   }
-  const isSuitable = (server: LiveServer): boolean =>
+  const isSuitable = ({ server, isUnwanted }: Candidate): boolean =>
     server.status.isLinkUp &&
     server.status.replicationId === from.status.replicationId &&
-    !isUnwanted(server) &&
+    !isUnwanted &&
     server.agent?.isStopping !== true;
   // A switchover waits for the replica to catch up, so small differences in offset do not matter.
-  const suitable = rankCandidates(view, view.servers.filter(isLive).filter(isSuitable));
+  const suitable = rankCandidates(view, isSuitable).map(({ server }) => server);
   const isStopping = ({ addr, attempts }: LiveServer): number =>
     Number(
       alsoStopping.includes(addr) || view.nowMs - (attempts.stopAnnouncedMs ?? -Infinity) < TIMING.refreshMs,
@@ -127,7 +129,7 @@ function planSwitchOverFrom(
   const isUnreported = (server: LiveServer): boolean => view.nowMs < agentExpectedUntilMs(server);
   const [to] = suitable.toSorted(
     (left, right) =>
-      Number(isDamaged(view, left)) - Number(isDamaged(view, right)) ||
+      Number(candidateOf(view, left).isDamaged) - Number(candidateOf(view, right).isDamaged) ||
       isStopping(left) - isStopping(right) ||
       Number(isAgentLate(view, left)) - Number(isAgentLate(view, right)) ||
       left.status.priority - right.status.priority ||

@@ -78,10 +78,9 @@ function currentSuccessor(
   view: ClusterView,
   ineligibilityOf: (server: ServerView) => string | null,
 ): string | null {
-  const eligible = view.servers.filter(isLive).filter((server) => ineligibilityOf(server) === null);
   const { primary } = view;
   return (
-    rankCandidates(view, eligible)[0]?.addr ??
+    rankCandidates(view, ({ server }) => ineligibilityOf(server) === null)[0]?.addr ??
     (primary?.status === null ? rehearse(view, primary, "crash") : null)
   );
 }

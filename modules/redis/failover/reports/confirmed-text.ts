@@ -7,7 +7,7 @@ import { remembers } from "../../safety/confirmed.js";
 import type { Proof, Unproven } from "../../safety/confirmed.js";
 import { positionIn } from "../../safety/history.js";
 import type { ConfirmedWrites } from "../../../../coordinator/state/failover/model.js";
-import { hasWholeAof } from "../plan/candidates.js";
+import { hasWholeAof } from "../plan/shortfall.js";
 import { confirmationFacts } from "../datasets/confirmed-writes.js";
 import { hasProcessExited, hasRestarted } from "../plan/primary-health.js";
 import { isLive, serverAt } from "../view.js";

@@ -7,7 +7,7 @@ import { formatUtcTime } from "../../../../common/text/time-format.js";
 import type { BackupProgress } from "../../../../common/model/redis/backup.js";
 import { formatBytes } from "../../../../common/text/format-bytes.js";
 import { divergedBytes } from "../../safety/history.js";
-import { ineligibility, knownLossBytes } from "../plan/candidates.js";
+import { knownLossBytes } from "../plan/shortfall.js";
 import { positionOf } from "../datasets/lineage.js";
 import { isHeldByOperator, isServing } from "../plan/primary-health.js";
 import { rankCandidates } from "../plan/succession.js";
@@ -27,9 +27,9 @@ export const STOP_SENTINELS_HINT =
 /** Asks the operator to choose a primary. The problem lists each candidate and the data it would lose. */
 export function waitForOperator(view: ClusterView, situation: string): FailoverWait {
   const { name, primary } = view;
-  const options = rankCandidates(view, view.servers.filter(isLive)).filter(({ status }) => !status.isLoading);
-  const described = options.map((server) => {
-    const reason = server === primary ? null : ineligibility(view, server);
+  const options = rankCandidates(view, ({ server }) => !server.status.isLoading);
+  const described = options.map(({ server, ineligibility }) => {
+    const reason = server === primary ? null : ineligibility;
     return `${server.addr} ${reason === null ? "" : `${reason}, and `}${describeLoss(view, server)}`;
   });
   const ways = waysToKeepData(view);
