@@ -73,6 +73,7 @@ test("the report lists the schedules in which Sentinel did better, and only thos
   assert.match(out, /^ {4}no-refusal +1 +1$/m);
   assert.match(out, /^Ended waiting for an operator +0 +0$/m);
   assert.match(out, /^Mean longest outage .* \(3 of 3 schedules\): clusterduck 1\.1 s, Sentinel 1\.1 s\.$/m);
+  assert.match(out, /^ {2}and no exception applied \(3 of 3 schedules\): clusterduck 1\.1 s/m);
   assert.match(
     out,
     /Sentinel did better in:\n {2}seed 2: longest outage\n.*outage 3\.1 s\n.*outage 0\.1 s\n$/,

@@ -97,12 +97,20 @@ export function report(results: readonly Result[], waitReplicas: number | null):
 /** With two writers, Sentinel's application may have no outage because it writes to the wrong one. */
 function describeMeanOutage(results: readonly Result[]): readonly string[] {
   const fair = results.filter(({ sentinel }) => sentinel?.harm.twoWritersMs === 0);
-  if (fair.length === 0) return [];
-  const mean = (side: "clusterduck" | "sentinel"): string =>
-    seconds(fair.reduce((sum, result) => sum + (result[side]?.harm.outageMs ?? 0), 0) / fair.length);
+  const isExcepted = ({ clusterduck }: Result): boolean =>
+    clusterduck.excused.some(({ excuse }) => EXCEPTIONS.some((each) => each === excuse));
+  const describe = (title: string, some: readonly Result[]): readonly string[] => {
+    const mean = (side: "clusterduck" | "sentinel"): string =>
+      seconds(some.reduce((sum, result) => sum + (result[side]?.harm.outageMs ?? 0), 0) / some.length);
+    const figures = `clusterduck ${mean("clusterduck")}, Sentinel ${mean("sentinel")}`;
+    return some.length === 0 ? [] : [`${title} (${some.length} of ${results.length} schedules): ${figures}.`];
+  };
   return [
-    `Mean longest outage where Sentinel had one writer throughout (${fair.length} of ${results.length} schedules): ` +
-      `clusterduck ${mean("clusterduck")}, Sentinel ${mean("sentinel")}.`,
+    ...describe("Mean longest outage where Sentinel had one writer throughout", fair),
+    ...describe(
+      "  and no exception applied",
+      fair.filter((result) => !isExcepted(result)),
+    ),
   ];
 }
 
