@@ -162,8 +162,8 @@ function withSelfFence(facts: WriterFacts, writer: Writer, verdict: Stopped | Bl
   const { nowMs, withheldSinceMs, replicas } = facts;
   const lacksAgent = typeof verdict !== "string" && ["unguarded", "unwatched"].includes(verdict.kind);
   if (!lacksAgent || writer.state !== "silent" || writer.selfFenceMs === undefined) return verdict;
-  const untilMs =
-    Math.max(...replicas.map(({ detachedSinceMs }) => detachedSinceMs ?? Infinity)) + writer.selfFenceMs;
+  const detachedMs = Math.max(...replicas.map(({ detachedSinceMs }) => detachedSinceMs ?? Infinity));
+  const untilMs = Math.max(detachedMs + writer.selfFenceMs, writer.leaseUntilMs);
   if (withheldSinceMs !== null && nowMs >= untilMs) return "minReplicas";
   const detach = replicas.filter(({ detachedSinceMs }) => detachedSinceMs === null).map(({ addr }) => addr);
   return { kind: "expiring", writers: [writer], detach, untilMs };

@@ -161,6 +161,8 @@ const REGRESSIONS = {
   "the best replica was drained, and the promotable one has restarted": "1003584",
   "a new primary restarts from a snapshot that lacks only its last moment": "3010013",
   "a primary loses the end of its AOF while there is no leader": "3010002",
+  "an operator replaces a primary with min-replicas-to-write that still has a lease": "3010327",
+  "the link of a primary that rejects writes flaps, and its replicas have restarted": "3010395",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))

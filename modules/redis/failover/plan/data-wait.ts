@@ -99,8 +99,8 @@ function longWaitMs({ policy }: ClusterView): number {
 }
 
 /** When the primary last worked, as far as this coordinator has watched it. */
-function lostMs({ respondedMs, writableMs, watchedMs }: ServerView): number {
-  return Math.min(respondedMs, writableMs ?? watchedMs);
+function lostMs({ respondedMs, writableMs, watchedMs, isolation }: ServerView): number {
+  return Math.min(respondedMs, writableMs ?? watchedMs, isolation?.sinceMs ?? Infinity);
 }
 
 function mayBePrimary({ status, isForeign }: ServerView): boolean {
