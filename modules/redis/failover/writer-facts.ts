@@ -5,7 +5,7 @@ import { holdsAllOf } from "../safety/history.js";
 import { confirmationFacts } from "./datasets/confirmed-writes.js";
 import { hasBackup } from "./datasets/overwrites.js";
 import { isPromotable } from "./leases/lease-terms.js";
-import { hasClosed, presumedDeadAtMs } from "./plan/presumption.js";
+import { hasClosed, hasRestartedFenced, presumedDeadAtMs } from "./plan/presumption.js";
 import { hasFreshReport, hasProcessExited, hasRestarted } from "./plan/primary-health.js";
 import { isForeignPrimary, isLive, serverAt } from "./view.js";
 import type { ClusterView, LiveServer, ServerView } from "./view.js";
@@ -82,7 +82,8 @@ function writerStateOf(view: ClusterView, server: ServerView): Writer["state"] |
   const mayBePrimary = !isRecordComplete && node.role === "primary" && !server.isForeign;
   if (!(isCommitted || server.abortedId !== undefined || mayBePrimary) || failure?.kind === "duplicate")
     return null;
-  return hasProcessExited(view, server) ? "exited" : "silent";
+  const hasExited = hasProcessExited(view, server) || (isRecordComplete && hasRestartedFenced(view, server));
+  return hasExited ? "exited" : "silent";
 }
 
 function witnessOf(view: ClusterView, server: LiveServer, target: ServerView | undefined): Witness {

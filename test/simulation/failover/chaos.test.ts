@@ -163,6 +163,7 @@ const REGRESSIONS = {
   "a primary loses the end of its AOF while there is no leader": "3010002",
   "an operator replaces a primary with min-replicas-to-write that still has a lease": "3010327",
   "the link of a primary that rejects writes flaps, and its replicas have restarted": "3010395",
+  "a primary without a promotable replica restarts fenced, and then loses power": "3010850",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))

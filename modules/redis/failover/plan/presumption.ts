@@ -19,14 +19,16 @@ export function hasClosed(view: ClusterView, server: ServerView): boolean {
   const { status, lastStatus, failure, isClosedByServer, probedMs } = server;
   if (status !== null || isLinked(view, server) || !["refused", "silent"].includes(failure?.kind ?? ""))
     return false;
-  const evidence = server === view.primary ? view.evidence : undefined;
-  const mayBePromoted = view.inProgress?.to === server.addr || server.abortedId !== undefined;
-  const hasRestartedFenced =
-    !mayBePromoted &&
-    lastStatus?.role === "fenced" &&
-    lastStatus.runId !== (evidence?.runId ?? lastStatus.runId);
-  if (evidence?.isClosed === true || hasRestartedFenced || lastStatus?.isShuttingDown === true) return true;
+  const isRecorded = server === view.primary && view.evidence?.isClosed === true;
+  if (isRecorded || hasRestartedFenced(view, server) || lastStatus?.isShuttingDown === true) return true;
   return isClosedByServer === true && haveLinksEndedAt(view, server, probedMs);
+}
+
+/** The primary was last seen as a new process behind a fence, which only a promotion lifts. */
+export function hasRestartedFenced(view: ClusterView, server: ServerView): boolean {
+  const { addr, lastStatus, abortedId } = server;
+  if (server !== view.primary || view.inProgress?.to === addr || abortedId !== undefined) return false;
+  return lastStatus?.role === "fenced" && lastStatus.runId !== (view.evidence?.runId ?? lastStatus.runId);
 }
 
 function isLinked({ servers }: ClusterView, { addr }: ServerView): boolean {
