@@ -63,7 +63,7 @@ export type ServerStatus = {
   readonly priority: number;
   /** `min-replicas-to-write` is in effect. */
   readonly hasMinReplicas: boolean;
-  /** It is, and no replica counts, so the server rejects all writes. */
+  /** `min-replicas-to-write` is in effect and no replica is in sync, so the server rejects all writes. */
   readonly lacksReplicas: boolean;
   /** True for a replica with `replica-read-only no`. */
   readonly isWritableReplica: boolean;

@@ -133,8 +133,13 @@ export type ReplicationEvidence = {
   readonly outdated?: readonly string[];
   /** The primary accepts writes only while `count` nodes have acknowledged within `maxLagMs` (`min-replicas-to-write`). */
   readonly minReplicas?: { readonly count: number; readonly maxLagMs: number };
-  /** Since when the primary has rejected all writes for lack of replicas, and its offset `max_lag` before that. */
-  readonly rejection?: { readonly sinceMs: number; readonly requiredOffset: number };
+  /** Present while `min-replicas-to-write` makes the primary reject all writes. The figures are from the start of that. */
+  readonly rejection?: {
+    readonly sinceMs: number;
+    readonly offset: number;
+    /** The offset at most `max_lag` earlier. */
+    readonly requiredOffset: number;
+  };
   /** Present with `wait_replicas`. */
   readonly roster?: Roster;
   /** The last observation of a primary that does not respond. Absent while it responds, or if no leader saw it fail. */

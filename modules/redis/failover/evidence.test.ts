@@ -18,7 +18,7 @@ function leader(committed?: ReplicationEvidence, startMs = 0) {
   const watch = (
     seconds: number,
     replica: Replica,
-    { bytesPerSecond = 100, keys = (): number => 100 } = {},
+    { bytesPerSecond = 100, keys = (): number => 100, lacksReplicas = false } = {},
   ) => {
     for (let step = 0; step < 2 * seconds; step++) {
       state.nowMs += 500;
@@ -26,7 +26,7 @@ function leader(committed?: ReplicationEvidence, startMs = 0) {
       const { nowMs, offset } = state;
       const status = replica(offset);
       const replicas = [{ addr: "b:1", status: status === null ? null : aStatus(status) }];
-      const primary = aStatus({ role: "primary", offset, keys: keys() });
+      const primary = aStatus({ role: "primary", offset, keys: keys(), lacksReplicas });
       tracker.observe({ primary, replicas, policy: CONFIG_DEFAULTS.failover, nowMs, wallMs: nowMs, term: 1 });
       if (!tracker.isWorthCommitting(state.committed, nowMs)) continue;
       state.committed = tracker.evidence;
@@ -157,4 +157,25 @@ test("the pings of an idle primary do not make a snapshot with its last write to
   tracker.recordPrimaryLoss(CONFIG_DEFAULTS.failover);
 
   assert.equal(tracker.evidence.lastSeen.requiredOffset, lastWrite);
+});
+
+test("a rejection of writes starts again if the primary has accepted writes that no leader saw", () => {
+  const rejecting = { bytesPerSecond: 0, lacksReplicas: true };
+  const requiredAfterGap = (writtenBytes: number, isNewLeader: boolean) => {
+    const first = leader();
+    first.watch(10, IN_SYNC);
+    first.watch(60, () => null, rejecting);
+    const next = isNewLeader ? leader(first.state.committed) : first;
+    Object.assign(next.state, {
+      nowMs: first.state.nowMs + 900_000,
+      offset: first.state.offset + writtenBytes,
+    });
+    next.watch(1, () => null, rejecting);
+    return next.state.committed.rejection.requiredOffset;
+  };
+
+  for (const isNewLeader of [false, true]) {
+    assert.ok(requiredAfterGap(0, isNewLeader) < 2_000);
+    assert.equal(requiredAfterGap(1_000_000, isNewLeader), 1_002_000);
+  }
 });

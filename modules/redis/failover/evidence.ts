@@ -14,6 +14,7 @@ import {
   reachedIn,
 } from "../safety/history.js";
 import type { Lineage } from "../safety/history.js";
+import { provesWrites } from "./datasets/data-loss.js";
 import type { LiveServer, ServerView } from "./view.js";
 
 type Sample = {
@@ -78,12 +79,7 @@ export class EvidenceTracker {
       return entry === undefined ? [] : [[addr, entry] as const];
     });
     const known = Object.fromEntries(entries);
-    const rejection = primary.lacksReplicas
-      ? ((isSameProcess ? before.rejection : undefined) ?? {
-          sinceMs: Math.round(wallMs),
-          requiredOffset: this.#samples[0]?.writtenOffset ?? primary.offset,
-        })
-      : undefined;
+    const rejection = this.#rejection(isSameProcess ? before.rejection : undefined, observation);
     const outdated = replicas
       .map(({ addr }) => addr)
       .filter((addr) => this.#isOutdated(addr, known[addr], policy, rejection?.sinceMs ?? wallMs));
@@ -247,19 +243,37 @@ export class EvidenceTracker {
     };
   }
 
+  /** After a gap in the observations, only the offset shows that the primary has not accepted writes in between. */
+  #rejection(
+    before: ReplicationEvidence["rejection"],
+    { primary, policy, nowMs, wallMs }: ReplicationObservation,
+  ): ReplicationEvidence["rejection"] {
+    const { lacksReplicas, hasBacklog, offset } = primary;
+    if (!lacksReplicas || !hasBacklog) return undefined;
+    const isUnbroken = nowMs - (this.#samples.at(-1)?.atMs ?? -Infinity) < TIMING.commandMs;
+    if (before !== undefined && (isUnbroken || !provesWrites(offset - before.offset))) return before;
+    const oldest = this.#samples.find(({ atMs }) => atMs >= nowMs - policy.maxLagMs);
+    return {
+      sinceMs: Math.round(wallMs),
+      offset,
+      requiredOffset: oldest?.writtenOffset ?? offset,
+    };
+  }
+
+  /** @param writableMs When the primary last accepted writes, Unix milliseconds. */
   #isOutdated(
     addr: string,
     entry: ReplicaEvidence | undefined,
     policy: FailoverPolicy,
-    wallMs: number,
+    writableMs: number,
   ): boolean {
     if (entry?.exclusion === null) {
       this.#unsyncedSinceMs.delete(addr);
       return false;
     }
-    const sinceMs = this.#unsyncedSinceMs.get(addr) ?? entry?.behindSinceMs ?? wallMs;
+    const sinceMs = this.#unsyncedSinceMs.get(addr) ?? entry?.behindSinceMs ?? writableMs;
     this.#unsyncedSinceMs.set(addr, sinceMs);
-    return this.#evidence?.outdated?.includes(addr) === true || wallMs - sinceMs > policy.maxDisconnectMs;
+    return this.#evidence?.outdated?.includes(addr) === true || writableMs - sinceMs > policy.maxDisconnectMs;
   }
 
   #offsetAt(atMs: number): number | undefined {

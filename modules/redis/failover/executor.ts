@@ -454,6 +454,8 @@ function outageMs(
   endMs: number,
 ): number | null {
   if (by === BY_INITIAL_PRIMARY || by === BY_ADOPTION) return null;
+  if (evidence?.rejection !== undefined)
+    return Math.max(0, wallMs - evidence.rejection.sinceMs + endMs - nowMs);
   const old = primary ?? servers.find(({ node }) => node.role === "primary");
   if (old?.writableMs != null) return endMs - old.writableMs;
   const lostAtMs = evidence?.lastSeen?.atMs ?? (old?.node.state === "down" ? old.node.sinceMs : null);

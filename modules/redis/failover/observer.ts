@@ -131,6 +131,7 @@ export class ClusterObserver {
     const primary = servers.find(({ addr }) => addr === record?.to);
     const retired =
       primary && servers.find((each) => each !== primary && each.addr === policy.externalPrimary);
+    const outsider = this.#outsider.workingAt(clock.monotonicMs());
     const view: ClusterView = {
       name: cluster,
       mode: mode === "auto" && !allows(state, "bootstrap") ? "manual" : mode,
@@ -147,7 +148,7 @@ export class ClusterObserver {
         record === undefined
           ? (lastChange(state, cluster) ?? this.#elsewhere)?.replication?.runId
           : undefined,
-      outsider: this.#outsider.workingAt(clock.monotonicMs()),
+      outsider: outsider && { ...outsider, isManaged: state.nodes.has(nodeKey(outsider)) },
       mayBeRestored: record !== undefined && mayPredateRestore(state, record),
       formerPrimary: formerPrimary(records),
       inProgress,

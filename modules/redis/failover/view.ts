@@ -29,8 +29,10 @@ export type ClusterView = {
   readonly record: PrimaryRecord | undefined;
   /** The process that was the primary when the last record expired, or under the cluster's former name. */
   readonly expiredRunId?: string | undefined;
-  /** Before the first primary: a server that is no node, but that the nodes had as their primary in another cluster. */
-  readonly outsider?: { readonly addr: string; readonly cluster: string } | undefined;
+  /** Before the first primary: a server that is no node, but that the nodes had as their primary in another cluster. `isManaged`: it still is a node there. */
+  readonly outsider?:
+    | { readonly addr: string; readonly cluster: string; readonly isManaged?: boolean }
+    | undefined;
   /** The coordinators may have been restored from a backup since `record` was last confirmed. */
   readonly mayBeRestored: boolean;
   /** The node that was the primary before the committed one. */

@@ -82,7 +82,9 @@ function writerStateOf(view: ClusterView, server: ServerView): Writer["state"] |
   const mayBePrimary = !isRecordComplete && node.role === "primary" && !server.isForeign;
   if (!(isCommitted || server.abortedId !== undefined || mayBePrimary) || failure?.kind === "duplicate")
     return null;
-  const hasExited = hasProcessExited(view, server) || (isRecordComplete && hasRestartedFenced(view, server));
+  const hasExited =
+    hasProcessExited(view, server) ||
+    (isRecordComplete && hasRestartedFenced(view, server) && view.nowMs >= presumedDeadAtMs(view, server));
   return hasExited ? "exited" : "silent";
 }
 

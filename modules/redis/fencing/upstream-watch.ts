@@ -147,7 +147,8 @@ export class UpstreamWatch {
         onReturn(addr);
     } else if (primary.runId !== known?.runId) {
       // A new run ID means a restart. That is safe only if the replica already has the primary's replication ID.
-      if (known === undefined || primary.replicationId === ownId)
+      // A server that starts fenced from an RDB file of any age has that ID too, but no backlog.
+      if (known === undefined || (primary.hasBacklog && primary.replicationId === ownId))
         memory.update({ upstream: { addr, runId: primary.runId } });
       else void this.#detach({ keepsLink: false });
     }

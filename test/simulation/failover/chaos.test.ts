@@ -164,6 +164,9 @@ const REGRESSIONS = {
   "an operator replaces a primary with min-replicas-to-write that still has a lease": "3010327",
   "the link of a primary that rejects writes flaps, and its replicas have restarted": "3010395",
   "a primary without a promotable replica restarts fenced, and then loses power": "3010850",
+  "a stalled replica that flushes before a sync misses its primary's restart from an RDB file": "3011670",
+  "another coordinator reaches the last replica only after several surveys": "3011259",
+  "four servers need a backup, and one of them has no agent": "3011419",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))

@@ -110,7 +110,13 @@ export function incompleteView(
   target: string,
 ): FailoverProblem | null {
   const promote = `duckctl nodes promote ${name} ${target}`;
-  if (outsider !== undefined)
+  const waitedMs = nowMs - Math.max(...servers.map(({ watchedMs }) => watchedMs));
+  // Empty servers whose former primary stays in its cluster have only the addresses of its replicas.
+  const areReused =
+    outsider?.isManaged === true &&
+    waitedMs >= TIMING.dataWaitMs &&
+    servers.every(({ status }) => status?.keys === 0);
+  if (outsider !== undefined && !areReused)
     return {
       message: `No primary is chosen yet, because ${outsider.addr} was the primary of these servers in cluster ${outsider.cluster}, and may still accept writes`,
       hint: `Let its agent declare it in ${name}, or run: duckctl nodes add ${name} ${outsider.addr}. Or start a separate cluster: ${promote}`,
@@ -119,7 +125,6 @@ export function incompleteView(
   const mayBeReplica = status?.role === "fenced" && status.keys > 0;
   const mayGrow =
     policy.bootstrapExpect === undefined && servers.some(({ node }) => node.declaredBy !== null);
-  const waitedMs = nowMs - Math.max(...servers.map(({ watchedMs }) => watchedMs));
   if (!mayBeReplica || !mayGrow || waitedMs >= TIMING.dataWaitMs) return null;
   return {
     severity: "warning",

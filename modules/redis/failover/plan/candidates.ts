@@ -26,14 +26,14 @@ export type Candidate = Dataset & {
   readonly shortfall: Shortfall | null;
   /** Why it cannot replace the primary without a wait for better data, as a phrase that follows its address. */
   readonly ineligibility: string | null;
-  /** It is a replica without such a reason. */
+  /** It is a replica whose `ineligibility` is null. */
   readonly isEligible: boolean;
   /** It lacks writes that the leader saw, or was disconnected when the primary accepted its last ones. */
   readonly isKnownBehind: boolean;
   /** If it is eligible, it lacks at most the writes that were in flight when the primary was lost. */
   readonly isUpToDate: boolean;
-  /** It has not been connected to a primary since its start. */
-  readonly hasRestarted: boolean;
+  /** It has restarted, and has not been connected to a primary since. */
+  readonly isRestartedReplica: boolean;
   /** With `wait_for_primary`, a replica that has restarted is assumed to have stopped before its primary did. */
   readonly defersToPrimary: boolean;
   /** Replicated writes have failed on the replica, so its offset counts writes that it lacks. */
@@ -84,7 +84,7 @@ function factsOf(view: ClusterView, server: LiveServer): Candidate {
   const shortfall = shortfallOf(view, server);
   const objection = objectionTo(view, server, shortfall);
   const data = { server, position, shortfall, isKnownBehind: isKnownBehind(view, server) };
-  const hasRestarted = isRestartedReplica(view, server);
+  const isRestarted = isRestartedReplica(view, server);
   const hasStoppedLast =
     isPrimary && view.servers.filter(isLive).some((each) => each !== server && defersToPrimary(view, each));
   return {
@@ -95,8 +95,8 @@ function factsOf(view: ClusterView, server: LiveServer): Candidate {
     standing: isPrimary ? primaryStanding(view, server, position) : replicaStanding(view, data),
     ineligibility: objection,
     isEligible: !isPrimary && objection === null,
-    isUpToDate: view.inProgress?.to === addr || (!hasRestarted && !data.isKnownBehind),
-    hasRestarted,
+    isUpToDate: view.inProgress?.to === addr || (!isRestarted && !data.isKnownBehind),
+    isRestartedReplica: isRestarted,
     defersToPrimary: defersToPrimary(view, server),
     isDamaged: status.hasFailedWrites && !isPrimary,
     isUnwanted: server.isOutOfService || status.priority === 0,

@@ -83,7 +83,7 @@ export function dataWaitFor(view: ClusterView, primary: ServerView, best: Candid
 
 /** How long the primary's return is awaited before an eligible replica that may lack writes replaces it. */
 function patienceMs(view: ClusterView, primary: ServerView, replica: Candidate): number {
-  if (!replica.hasRestarted) return shortWaitMs(view);
+  if (!replica.isRestartedReplica) return shortWaitMs(view);
   if (replica.defersToPrimary) return view.policy.waitForPrimaryMs as number;
   // Otherwise, the replica may have stopped long before the primary.
   const haveBothLostPower = primary.failure?.kind === "silent" && !replica.isKnownBehind;

@@ -36,7 +36,9 @@ export function backupLimitReason(view: ClusterView, server: ServerView): string
     ...(record?.backups ?? []).map(({ agent }) => agent),
     ...servers.filter(({ attempts }) => attempts.isBackingUp).map(hostOf),
   ];
-  if (hosts.filter((host) => own === undefined || (host ?? own) === own).length < backups) return null;
+  const countOn = (place: string | undefined): number =>
+    hosts.filter((host) => (host ?? place) === place).length;
+  if (Math.max(0, ...(own === undefined ? hosts : [own]).map(countOn)) < backups) return null;
   return `failover_policy.backups is ${backups}${backups === 0 ? "" : ", and this failover has reached that limit"}`;
 }
 

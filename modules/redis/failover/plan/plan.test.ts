@@ -971,6 +971,11 @@ test("a fenced server with data is not the first primary while the view may be i
       planned([server], { ...fresh, outsider }),
       /a:1 was the primary of these servers in cluster old/,
     );
+  const managed = { ...fresh, outsider: { ...outsider, isManaged: true } };
+  const empty = (agoMs) => ({ ...fenced("b:1", EMPTY), watchedMs: NOW_MS - agoMs });
+  assert.match(planned([declared(60_000)], managed), /a:1 was the primary/);
+  assert.match(planned([empty(29_000)], managed), /a:1 was the primary/);
+  assert.equal(planned([empty(30_000)], managed), "begin b:1");
 });
 
 test("a later leader replaces a primary that an earlier one saw close its connections, even by an unwatched replica", () => {

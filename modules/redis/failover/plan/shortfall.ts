@@ -44,7 +44,7 @@ export function replicaShortfall(view: ClusterView, { addr, status }: LiveServer
   if (isProvenByPosition(view, status)) return null;
   const isUnwatched = wasUnwatched(view, addr) && !status.isLinkUp;
   if (!isUnwatched && isProvenByLink(view, addr, status)) return null;
-  const recorded = untilRejection(view, addr, status, recordedShortfall(view, addr, status));
+  const recorded = shortfallAtRejection(view, addr, status, recordedShortfall(view, addr, status));
   const shortfall = isUnwatched
     ? (recorded ?? unknown("was not watched when the primary was last seen"))
     : recorded;
@@ -82,7 +82,7 @@ function recordedShortfall(view: ClusterView, addr: string, status: ServerStatus
 }
 
 /** With `min-replicas-to-write`, a primary rejects writes soon after it has lost its replicas, which then miss no more. */
-function untilRejection(
+function shortfallAtRejection(
   view: ClusterView,
   addr: string,
   status: ServerStatus,
@@ -99,7 +99,7 @@ function untilRejection(
   if (isRecent && isSameProcess && lastSeen !== undefined) return null;
   const hasKeptData = position === null ? status.linkDownMs === null && status.hasAof : isSameProcess;
   return isRecent || (hasKeptData && rejection.sinceMs - entry.behindSinceMs <= view.policy.maxLagMs)
-    ? unknown("fell behind shortly before the primary began to reject writes")
+    ? unknown("was lost when the primary began to reject writes")
     : recorded;
 }
 
@@ -132,7 +132,7 @@ function isProvenByPosition(view: ClusterView, status: ServerStatus): boolean {
   return wasConnected(view, status) && isAtLeast(positionOf(view, status), requiredPosition(view, status));
 }
 
-/** A position from which a server lacks at most the writes of `max_lag`. A lower one may suffice too. */
+/** A server at this position lacks at most the writes of `max_lag`. Only `sampledPosition` also proves the opposite. */
 function requiredPosition(view: ClusterView, status: ServerStatus): number | undefined {
   const { evidence, record, policy } = view;
   const reignMs = (lastWriteWallMs(view) ?? Infinity) - (record?.end.atMs ?? 0);

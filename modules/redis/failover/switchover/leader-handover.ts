@@ -8,7 +8,7 @@ import type { CoordinatorProber } from "../../readiness/coordinator-checks.js";
 import { hasFreshReport, isServing } from "../plan/primary-health.js";
 import type { ClusterView, ServerView } from "../view.js";
 
-/** Surveys per server and minute while a cluster has no primary. A successor may be down, or may fail soon afterwards. */
+/** Quick surveys per server and minute while a cluster has no primary. A successor may be down, or may fail soon afterwards. */
 const URGENT_MAX = 3;
 
 type Survey = { readonly addr: string; readonly atMs: number; readonly isUrgent: boolean };
@@ -73,11 +73,12 @@ export class LeaderHandover {
     const earlier = this.#surveys.filter((each) => each.addr === addr && each.isUrgent === isUrgent);
     const sinceMs = nowMs - (earlier.at(-1)?.atMs ?? -Infinity);
     // The pause outlasts a transfer that times out, so that this leader can act between attempts.
-    return isUrgent
-      ? earlier.length < URGENT_MAX && sinceMs >= TIMING.absentMs
-      : nowMs - probedMs >= TIMING.secondMs &&
-          sinceMs >= TIMING.restartMs &&
-          nowMs - this.#lastTransfer.atMs >= TIMING.calmMs;
+    if (isUrgent && earlier.length < URGENT_MAX) return sinceMs >= TIMING.absentMs;
+    return (
+      nowMs - probedMs >= TIMING.secondMs &&
+      sinceMs >= TIMING.restartMs &&
+      nowMs - this.#lastTransfer.atMs >= TIMING.calmMs
+    );
   }
 
   /**

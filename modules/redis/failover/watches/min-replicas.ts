@@ -25,12 +25,13 @@ export class MinReplicasReader {
     if (view.nowMs - this.#askedMs >= TIMING.settingsMs) void this.#read(driver, view.nowMs);
     if (this.#settings === undefined)
       return view.evidence?.runId === status.runId ? view.evidence.minReplicas : undefined;
-    // The leader cannot detach replicas that are not nodes. The gate accounts for nodes that do not respond.
-    const confirming = status.onlineReplicas.filter(({ isActive }) => isActive);
-    const nodes = view.servers.filter((node) =>
-      node.status === null
-        ? confirming.some(({ addr }) => isAt(node, addr))
-        : node.status.source === primary.addr && (node.status.isLinkUp || node.status.isSyncing),
+    // The leader cannot detach replicas that are not nodes. The gate accounts for silent nodes.
+    const silent = view.servers.filter(({ failure }) => failure?.kind === "silent");
+    const confirming = status.onlineReplicas.filter(
+      ({ addr, isActive }) => isActive && !silent.some((node) => isAt(node, addr)),
+    );
+    const nodes = view.servers.filter(
+      ({ status: own }) => own?.source === primary.addr && (own.isLinkUp || own.isSyncing),
     );
     const count = this.#settings.count - Math.max(0, confirming.length - nodes.length);
     return count > 0 ? { ...this.#settings, count } : undefined;
