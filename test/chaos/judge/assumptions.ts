@@ -6,6 +6,9 @@ import { LIMITS } from "./limits.js";
 import { lengthOf, periodsOf, ticks } from "./timeline.js";
 import type { Period } from "./timeline.js";
 
+/** When each restart was no longer unattended. The rules ask for every write. */
+const attendedMs = new WeakMap<Period, number>();
+
 /**
  * `starts-fenced`: the server restarted unfenced, and by `atMs` its agent had not had the time to fence it. A server is
  * in that state from its start until it and its agent have both run undisturbed for the reaction time.
@@ -14,10 +17,14 @@ export function isUnattended({ history, timeline }: Evidence, host: Host, atMs: 
   if (history.setup.startsFenced) return false;
   const start = timeline.downtimes(host, { untilMs: atMs }).at(-1);
   if (start === undefined) return false;
-  return ticks({ fromMs: start.untilMs, untilMs: atMs - LIMITS.reactionMs }).every((fromMs) => {
-    const period = { fromMs, untilMs: fromMs + LIMITS.reactionMs };
-    return timeline.of(host, "agent", period).length + timeline.of(host, "redis", period).length > 0;
-  });
+  if (!attendedMs.has(start)) {
+    const calmMs = ticks({ fromMs: start.untilMs, untilMs: history.endMs }).find((fromMs) => {
+      const period = { fromMs, untilMs: fromMs + LIMITS.reactionMs };
+      return timeline.of(host, "agent", period).length + timeline.of(host, "redis", period).length === 0;
+    });
+    attendedMs.set(start, (calmMs ?? Infinity) + LIMITS.reactionMs);
+  }
+  return atMs < (attendedMs.get(start) ?? Infinity);
 }
 
 /**

@@ -153,7 +153,7 @@ const REGRESSIONS = {
   "a lagging replica catches up while there is no leader": "3001084",
   "the cluster is renamed while a replica has lost its primary": "3002291 --wait-replicas 1",
   "a firewall resets all connections of the primary": "3000390 --faults 1",
-  "the replicas crash, and the primary is lost while it rejects writes": "1000101",
+  "the replicas crash, and the primary is lost while it rejects writes": "1000101 --faults 1,6",
   "the replicas stall, and the primary is lost while it rejects writes": "3000143",
   "the primary crashes while it rejects writes during a full sync": "1001245",
   "the coordinators pause in turn when the primary is lost": "1005790",
