@@ -167,6 +167,9 @@ const REGRESSIONS = {
   "a stalled replica that flushes before a sync misses its primary's restart from an RDB file": "3011670",
   "another coordinator reaches the last replica only after several surveys": "3011259",
   "four servers need a backup, and one of them has no agent": "3011419",
+  "a firewall rejects connections to a primary whose agent is overloaded": "3021298",
+  "a firewall rejects connections to a primary whose link flaps": "3020853",
+  "a new primary crashes while its predecessor is still in a script": "3011925",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))

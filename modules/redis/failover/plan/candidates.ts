@@ -158,6 +158,12 @@ function defersToPrimary(view: ClusterView, server: LiveServer): boolean {
   return view.policy.waitForPrimaryMs !== undefined && isRestartedReplica(view, server);
 }
 
-function isRestartedReplica({ evidence }: ClusterView, { addr, status }: LiveServer): boolean {
+function isRestartedReplica(
+  { evidence, record, wallMs }: ClusterView,
+  { addr, status }: LiveServer,
+): boolean {
+  // A former primary has had no link either.
+  if (addr === record?.replaced && status.hasBacklog && status.uptimeMs > wallMs - record.beganAtMs)
+    return false;
   return status.linkDownMs === null && evidence?.replicas[addr]?.runId !== status.runId;
 }

@@ -54,6 +54,11 @@ export class IsolationWatch {
       this.#suspicion = null;
       return primary;
     }
+    // The host may be lost. Only a later report shows that its agent is overloaded, or that its link flaps.
+    const suspectedMs = this.#suspicion?.addr === addr ? this.#suspicion.sinceMs : Infinity;
+    const { status, agent } = primary;
+    if (status === null && !isFreshAt(nowMs, agent) && (agent?.reportedMs ?? 0) <= suspectedMs)
+      return primary;
     if (this.#suspicion?.addr !== addr)
       this.#suspicion = {
         addr,
@@ -123,7 +128,8 @@ function worksAlone(
   evidence: ReplicationEvidence | undefined,
   nowMs: number,
 ): boolean {
-  if (status === null) return isFreshAt(nowMs, agent) && agent?.liveness?.activity === "responsive";
+  if (status === null)
+    return agent?.liveness?.activity === "responsive" && nowMs - agent.reportedMs < TIMING.restartMs;
   const isAnyInSync = Object.values(evidence?.replicas ?? {}).some(
     ({ exclusion, behindSinceMs }) => exclusion === null && behindSinceMs === null,
   );
