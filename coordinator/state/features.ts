@@ -1,7 +1,5 @@
 import { ClusterduckError } from "../../common/errors.js";
 import { VERSION } from "../../common/version.js";
-import { refused } from "./context.js";
-import type { ApplyContext } from "./context.js";
 import type { CommandResult, FeatureLevel, StateView } from "./model.js";
 import type { MemberRecord } from "./tier/model.js";
 
@@ -217,14 +215,14 @@ export function commonLevel(members: StateView["members"]): number {
 
 /** Rejects a coordinator that does not support the current feature level. Null if it does. */
 export function levelRefusal(
-  { state }: ApplyContext,
+  { state }: { readonly state: Pick<StateView, "featureLevel"> },
   member: Pick<MemberRecord, "id" | "version" | "featureLevel">,
 ): CommandResult | null {
   const { level } = state.featureLevel;
   if (levelOf(member) >= level) return null;
   const version = requiredVersion(state.featureLevel);
   const message = `Coordinator "${member.id}" runs version ${member.version} (feature level ${levelOf(member)}), but the other coordinators require feature level ${level}: upgrade it to version ${version} or newer`;
-  return refused("VERSION_UNSUPPORTED", message);
+  return { isAccepted: false, code: "VERSION_UNSUPPORTED", message };
 }
 
 /** @throws ClusterduckError VERSION_UNSUPPORTED if this build does not support the level. */

@@ -19,7 +19,7 @@ import {
 } from "./shortfall.js";
 import type { Shortfall } from "./shortfall.js";
 
-export type Candidate = Dataset & {
+export type PrimaryCandidate = Dataset & {
   readonly addr: string;
   readonly server: LiveServer;
   /** Null if its dataset is recent enough. */
@@ -49,11 +49,11 @@ type Standing = Dataset["standing"];
 /** With `wait_for_primary`, the primary stopped last, and may have deleted half of its keys since its replicas stopped. */
 const LAST_STOPPED_KEYS_FACTOR = 2;
 
-export const candidatesOf = memoizeByObject((view: ClusterView): readonly Candidate[] =>
+export const candidatesOf = memoizeByObject((view: ClusterView): readonly PrimaryCandidate[] =>
   view.servers.filter(isLive).map((server) => factsOf(view, server)),
 );
 
-export function candidateOf(view: ClusterView, server: LiveServer): Candidate {
+export function candidateOf(view: ClusterView, server: LiveServer): PrimaryCandidate {
   return candidatesOf(view).find((each) => each.server === server) ?? factsOf(view, server);
 }
 
@@ -77,7 +77,7 @@ export function wasPromotedByUs(
   );
 }
 
-function factsOf(view: ClusterView, server: LiveServer): Candidate {
+function factsOf(view: ClusterView, server: LiveServer): PrimaryCandidate {
   const { addr, status } = server;
   const isPrimary = server === view.primary;
   const position = comparablePosition(view, server);
@@ -138,7 +138,7 @@ function primaryStanding(
 
 function replicaStanding(
   view: ClusterView,
-  replica: Pick<Candidate, "server" | "position" | "shortfall" | "isKnownBehind">,
+  replica: Pick<PrimaryCandidate, "server" | "position" | "shortfall" | "isKnownBehind">,
 ): Standing {
   const { server, position, shortfall } = replica;
   if (shortfall !== null) {

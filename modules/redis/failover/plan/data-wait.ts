@@ -1,7 +1,7 @@
 /** How long a failover waits for servers that may hold newer data than the best one that responds. Pure. */
 import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import { candidatesOf } from "./candidates.js";
-import type { Candidate } from "./candidates.js";
+import type { PrimaryCandidate } from "./candidates.js";
 import { positionOf } from "../datasets/lineage.js";
 import { isLive } from "../view.js";
 import type { ClusterView, ServerView } from "../view.js";
@@ -44,7 +44,7 @@ function positionLimitOf({ evidence }: ClusterView, { addr, failure, attempts }:
 }
 
 /** Null if `best` can be promoted without giving up data that a missing server may hold. The rules are in order. */
-export function dataWaitFor(view: ClusterView, primary: ServerView, best: Candidate): DataWait | null {
+export function dataWaitFor(view: ClusterView, primary: ServerView, best: PrimaryCandidate): DataWait | null {
   const { policy, nowMs, evidence, inProgress } = view;
   const { shortfall } = best;
   const eligible = candidatesOf(view).filter(({ isEligible }) => isEligible);
@@ -82,7 +82,7 @@ export function dataWaitFor(view: ClusterView, primary: ServerView, best: Candid
 }
 
 /** How long the primary's return is awaited before an eligible replica that may lack writes replaces it. */
-function patienceMs(view: ClusterView, primary: ServerView, replica: Candidate): number {
+function patienceMs(view: ClusterView, primary: ServerView, replica: PrimaryCandidate): number {
   if (!replica.isRestartedReplica) return shortWaitMs(view);
   if (replica.defersToPrimary) return view.policy.waitForPrimaryMs as number;
   // Otherwise, the replica may have stopped long before the primary.

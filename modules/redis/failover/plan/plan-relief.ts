@@ -1,7 +1,7 @@
 /** Switches over from a primary that works, but should not stay. Pure. */
 import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import { BY_AUTO_FAILOVER } from "../../../../common/model/redis/failover.js";
-import type { Candidate } from "./candidates.js";
+import type { PrimaryCandidate } from "./candidates.js";
 import { planSwitchover } from "./plan-promotion.js";
 import { hasFreshReport } from "./primary-health.js";
 import { rankCandidates } from "./succession.js";
@@ -9,7 +9,7 @@ import type { ClusterView, FailoverAction, LiveServer, PrimaryChoice } from "../
 import { isFenceable } from "../writer-facts.js";
 
 type Relief = Pick<PrimaryChoice, "reason" | "isForStall"> & {
-  readonly accepts: (replica: Candidate) => boolean;
+  readonly accepts: (replica: PrimaryCandidate) => boolean;
 };
 
 /** Null if the primary stays. */
@@ -28,7 +28,7 @@ export function planRelief(view: ClusterView, primary: LiveServer): FailoverActi
 
 function reliefOf(view: ClusterView, primary: LiveServer): Relief | null {
   const { addr, isRejectingWrites, node } = primary;
-  const isSound = ({ isUnwanted, isDoubtful, isDamaged }: Candidate): boolean =>
+  const isSound = ({ isUnwanted, isDoubtful, isDamaged }: PrimaryCandidate): boolean =>
     !isUnwanted && !isDoubtful && !isDamaged;
   if (isRejectingWrites && node.overlay === null && view.wallMs >= view.cooldownUntilMs)
     return {

@@ -4,7 +4,7 @@ import { counted } from "../../../../common/text/plural.js";
 import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import { compareData } from "../../safety/datasets.js";
 import { candidateOf, wasPromotedByUs } from "./candidates.js";
-import type { Candidate } from "./candidates.js";
+import type { PrimaryCandidate } from "./candidates.js";
 import { doubtAbout } from "../datasets/confirmed-writes.js";
 import { planExternalRequest } from "./external-primary.js";
 import { planPromotion, planSwitchover } from "./plan-promotion.js";
@@ -86,7 +86,7 @@ function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): 
   return planPromotion(view, choice, isForced);
 }
 
-function describeLead(more: Candidate, less: Candidate): string {
+function describeLead(more: PrimaryCandidate, less: PrimaryCandidate): string {
   const [ahead, behind] = [more.server, less.server];
   const bytes =
     more.position === null || less.position === null
@@ -108,7 +108,7 @@ function planSwitchOverFrom(
       ? refuse(`${from.addr} is the primary, but accepts no writes at the moment`, "duckctl status")
       : wait("settled");
   }
-  const isSuitable = ({ server, isUnwanted }: Candidate): boolean =>
+  const isSuitable = ({ server, isUnwanted }: PrimaryCandidate): boolean =>
     server.status.isLinkUp &&
     server.status.replicationId === from.status.replicationId &&
     !isUnwanted &&

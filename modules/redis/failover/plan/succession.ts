@@ -2,7 +2,7 @@
 import { compareText } from "../../../../common/text/compare-text.js";
 import { newestOf } from "../../safety/datasets.js";
 import { candidatesOf } from "./candidates.js";
-import type { Candidate } from "./candidates.js";
+import type { PrimaryCandidate } from "./candidates.js";
 import { doubtAbout } from "../datasets/confirmed-writes.js";
 import { isPromotable } from "../leases/lease-terms.js";
 import { positionOf } from "../datasets/lineage.js";
@@ -10,7 +10,7 @@ import { hasProcessExited } from "./primary-health.js";
 import type { ClusterView, LiveServer } from "../view.js";
 
 /** The server that should be the primary, whether or not its data is recent enough for an automatic failover. */
-export function successorOf(view: ClusterView): Candidate | undefined {
+export function successorOf(view: ClusterView): PrimaryCandidate | undefined {
   const contenders = rankCandidates(view, ({ server }) => isContender(view, server));
   const ranked = preferProven(view, contenders);
   const [best] = ranked;
@@ -27,8 +27,8 @@ function isContender(view: ClusterView, { status, isForeign }: LiveServer): bool
 }
 
 /** With `wait_replicas`, a proof outranks a guess, but does not make up for data that is older than the policy allows. */
-function preferProven(view: ClusterView, ranked: readonly Candidate[]): readonly Candidate[] {
-  const isProven = ({ addr }: Candidate): boolean => doubtAbout(view, addr) === null;
+function preferProven(view: ClusterView, ranked: readonly PrimaryCandidate[]): readonly PrimaryCandidate[] {
+  const isProven = ({ addr }: PrimaryCandidate): boolean => doubtAbout(view, addr) === null;
   if (ranked[0] === undefined || isProven(ranked[0])) return ranked;
   const proven = ranked
     .filter(isProven)
@@ -39,9 +39,9 @@ function preferProven(view: ClusterView, ranked: readonly Candidate[]): readonly
 /** Best first: by data, and then by fitness. A damaged replica follows all intact datasets that are recent enough. */
 export function rankCandidates(
   view: ClusterView,
-  takesPart: (candidate: Candidate) => boolean,
-): readonly Candidate[] {
-  const ranked: Candidate[] = [];
+  takesPart: (candidate: PrimaryCandidate) => boolean,
+): readonly PrimaryCandidate[] {
+  const ranked: PrimaryCandidate[] = [];
   const byFitness = fitnessOrder(view);
   let rest = candidatesOf(view).filter(takesPart);
   while (rest.length > 0) {
@@ -53,10 +53,10 @@ export function rankCandidates(
   return ranked;
 }
 
-function fitnessOrder(view: ClusterView): (left: Candidate, right: Candidate) => number {
+function fitnessOrder(view: ClusterView): (left: PrimaryCandidate, right: PrimaryCandidate) => number {
   const zone = view.primary?.agent?.zone ?? "";
   const mayPrimaryRun = view.primary !== undefined && !hasProcessExited(view, view.primary);
-  const merits = ({ server, isDoubtful, isUpToDate }: Candidate): readonly number[] =>
+  const merits = ({ server, isDoubtful, isUpToDate }: PrimaryCandidate): readonly number[] =>
     [
       server.attempts.retryAtMs <= view.nowMs,
       server.addr === view.inProgress?.to,
