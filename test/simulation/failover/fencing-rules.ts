@@ -18,6 +18,8 @@ export type FencingRulesOptions = {
   readonly nowMs: () => number;
   readonly servers: () => readonly SimulatedRedis[];
   readonly agentOf: (redis: SimulatedRedis) => SimulatedAgent;
+  /** The process that the coordinators have recorded as the primary. A cluster's only node gets no command for that. */
+  readonly recordedRunId: () => string | undefined;
 };
 
 /** Checks the fencing invariants against the true state of all servers and agents. */
@@ -98,7 +100,10 @@ export class FencingRules {
   onFullSync(from: SimulatedRedis, to: SimulatedRedis): void {
     const { process, runningSinceMs } = this.#options.agentOf(from);
     must(
-      from.isConfirmed || !process.isRunning || runningSinceMs >= from.startedMs,
+      from.isConfirmed ||
+        from.runId === this.#options.recordedRunId() ||
+        !process.isRunning ||
+        runningSinceMs >= from.startedMs,
       "a restarted server serves no full sync before it is confirmed",
       () => `${to.addr} receives what ${from.addr} loaded from its disk`,
     );

@@ -1,6 +1,7 @@
 /** Assertions on what no client can see, such as leases. They apply to the named scenarios and to `npm run chaos -- --simulate`. */
 import type { FailoverPolicy } from "../../../common/config/schema/modules/failover-policy.js";
 import type { LeaseResponse } from "../../../common/model/redis/lease.js";
+import { primaryRecord } from "../../../coordinator/state/failover/primary.js";
 import { failoverInProgress } from "../../../coordinator/state/failover/failovers.js";
 import { must } from "../raft/violation.js";
 import { Exemptions } from "./exemptions.js";
@@ -43,7 +44,12 @@ export class Invariants {
     const exemptions = new Exemptions(network.clock, agentOf);
     this.#options = options;
     this.#exemptions = exemptions;
-    this.#fencing = new FencingRules({ nowMs, servers, agentOf });
+    this.#fencing = new FencingRules({
+      nowMs,
+      servers,
+      agentOf,
+      recordedRunId: () => primaryRecord(installation().state, installation().cluster)?.end.run,
+    });
     this.ledger = new WriteLedger({ servers, exemptions, maxDiscardBytes: policy.maxDiscardBytes });
     this.#promotions = new PromotionRules({
       policy,
