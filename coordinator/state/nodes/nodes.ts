@@ -250,8 +250,12 @@ export function setNodeOverlay(
   const primary = primaryRecord(context.state, node.cluster);
   // A failover has ignored the earlier override, not this one.
   if (primary?.to === node.addr && primary.ignoresOverride === true) {
-    const { ignoresOverride: _ignoresOverride, ...record } = primary;
-    context.state.failovers.set(record.id, record);
+    // Back in service, it has no reason to hand over.
+    const { ignoresOverride: _ignoresOverride, isInterim, ...record } = primary;
+    context.state.failovers.set(record.id, {
+      ...record,
+      ...(overlay !== null && isInterim && { isInterim }),
+    });
   }
   const change = overlay === null ? `override removed (was ${node.overlay?.kind ?? ""})` : overlay.kind;
   context.emit({

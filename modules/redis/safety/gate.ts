@@ -160,7 +160,11 @@ function judgeWriter(facts: WriterFacts, writer: Writer, target: string): Stoppe
 /** Where no agent stops a silent writer, Redis may do so itself. */
 function withSelfFence(facts: WriterFacts, writer: Writer, verdict: Stopped | Blocked): Stopped | Blocked {
   const { nowMs, withheldSinceMs, replicas } = facts;
-  const lacksAgent = typeof verdict !== "string" && ["unguarded", "unwatched"].includes(verdict.kind);
+  if (typeof verdict === "string") return verdict;
+  // An agent whose reports arrive may never receive the order to fence.
+  const awaitsOrder =
+    verdict.kind === "expiring" && verdict.untilMs === Infinity && verdict.detach.length === 0;
+  const lacksAgent = awaitsOrder || ["unguarded", "unwatched"].includes(verdict.kind);
   if (!lacksAgent || writer.state !== "silent" || writer.selfFenceMs === undefined) return verdict;
   const detachedMs = Math.max(...replicas.map(({ detachedSinceMs }) => detachedSinceMs ?? Infinity));
   const untilMs = Math.max(detachedMs + writer.selfFenceMs, writer.leaseUntilMs);

@@ -170,6 +170,10 @@ const REGRESSIONS = {
   "a firewall rejects connections to a primary whose agent is overloaded": "3021298",
   "a firewall rejects connections to a primary whose link flaps": "3020853",
   "a new primary crashes while its predecessor is still in a script": "3011925",
+  "a former primary wakes without its agent while its successor is stalled": "3400042",
+  "a drained replica is promoted, and its drain ends before another server has caught up": "3401200",
+  "the only node restarts unfenced, and gets a replica later": "3400057",
+  "the agent of a primary with min-replicas-to-write reports, but receives nothing": "3400685",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))

@@ -60,7 +60,9 @@ function planForSilentPrimary(view: ClusterView, primary: ServerView): FailoverA
   if (diagnosis.kind === "uncertain")
     return inProgress !== undefined && inProgress.to !== primary.addr
       ? planSuccession(view, primary, { reason: "" })
-      : (planReattach(view, primary) ?? wait("primaryMayRespond", null, diagnosis.untilMs));
+      : (planRivalFence(view) ??
+          planReattach(view, primary) ??
+          wait("primaryMayRespond", null, diagnosis.untilMs));
   const { kind: _kind, ...cause } = diagnosis;
   const until = formatUtcTime(cooldownUntilMs, wallMs);
   return cause.isForStall === true && inProgress === undefined && wallMs < cooldownUntilMs
@@ -69,6 +71,15 @@ function planForSilentPrimary(view: ClusterView, primary: ServerView): FailoverA
         `${cause.reason}. The previous primary stalled too, so failover waits until ${until}`,
       )
     : planSuccession(view, primary, cause);
+}
+
+/** The silent primary may be accepting writes, so no other server may, such as a former primary that has just woken. */
+function planRivalFence({ servers, nowMs }: ClusterView): FailoverAction | null {
+  const rival = servers
+    .filter(isLive)
+    .filter(({ status, isForeign }) => status.role === "primary" && !status.isLoading && !isForeign)
+    .find(({ attempts }) => attempts.retryAtMs <= nowMs);
+  return rival === undefined ? null : { kind: "fence", addr: rival.addr };
 }
 
 /** Returns a replica that was detached as a precaution to a primary that only the leader cannot reach. */
