@@ -11,6 +11,7 @@ import { checkSentinels } from "../../modules/redis/readiness/checklist.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { axeViolations, cardOf, openPage, startBrowser } from "../support/browser.js";
 import { aCheck } from "../support/decision-fixtures.js";
+import { rightsForObserving } from "../support/docs/observing-rights.js";
 import { runDuckctl } from "../support/duckctl.js";
 import { freePort } from "../support/free-port.js";
 import { untilWatched } from "../support/lease-terms.js";
@@ -19,9 +20,6 @@ import { runProgram } from "../support/program.js";
 import { startRealSentinel } from "../support/real-sentinel.js";
 import { startRedis } from "../support/redis-server.js";
 import { until } from "../support/until.js";
-
-const READ_RIGHTS =
-  "+info +ping +role +subscribe &__sentinel__:hello +client|info +config|get +acl|dryrun +client|setname +pubsub|numsub";
 
 function call({ port }, ...command) {
   const client = new Redis(port, "127.0.0.1", { enableReadyCheck: false }).on("error", () => undefined);
@@ -47,7 +45,9 @@ async function startServers(t, rights) {
 }
 
 test("with read rights, false alarms and Sentinel's failovers are recorded and shown, and no command is denied", async (t) => {
-  const { primary, replica, sentinel } = await startServers(t, READ_RIGHTS);
+  const { primary, replica, sentinel } = await startServers(t, rightsForObserving().join(" "));
+  // A queue worker makes the health check probe for a write pause.
+  call(primary, "BLPOP", "queue", "0").catch(() => undefined);
   const folder = await temporaryFolder(t);
   const [file, listen, http] = [
     join(folder, "c.yaml"),

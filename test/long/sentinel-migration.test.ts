@@ -12,13 +12,12 @@ import { parseInfo } from "../../common/redis/info-text.js";
 import { atEnd } from "../support/at-end.js";
 import { followPage } from "../support/docs/follow.js";
 import { blocksOf } from "../support/docs/markdown.js";
+import { rightsForObserving } from "../support/docs/observing-rights.js";
 import { until } from "../support/until.js";
 
 const PAGE = "docs/how-to/migrate-from-sentinel.md";
-const READS =
-  /^(auth|hello|ping|info|role|select|subscribe|pubsub\|\w+|config\|get|client\|(info|list|setname|setinfo)|acl\|dryrun)$/;
-/** The writer, replication, and the Sentinels' hellos. */
-const OTHER_SENDERS = /^(sadd|wait|replconf|publish)$/;
+/** Logins, the writer, replication, and the Sentinels' hellos. */
+const OTHER_SENDERS = /^(auth|hello|client\|setinfo|select|sadd|wait|blpop|replconf|publish)$/;
 
 type Ports = {
   readonly servers: readonly number[];
@@ -31,6 +30,7 @@ test("observe, adopt, fail over, restore and fail over again: no write fails out
   let writer!: ReturnType<typeof startWriter>;
   let statistics: ReadonlyMap<string, string> = new Map();
   const passed: string[] = [];
+  const rights = rightsForObserving();
   const blocks = blocksOf(readFileSync(new URL(`../../${PAGE}`, import.meta.url), "utf8"));
 
   await followPage(t, blocks, PAGE, async (command, run, portOf) => {
@@ -45,14 +45,15 @@ test("observe, adopt, fail over, restore and fail over again: no write fails out
       await failOverTwice(ports);
       writer = startWriter(t, ports);
       statistics = await commandStatistics(ports);
+      await blockClient(t, ports);
     }
     if (step === "--save") {
       const used = [...(await commandStatistics(ports))]
         .filter(([key, counts]) => statistics.get(key) !== counts)
         .map(([key]) => key.replace(/^\d+ cmdstat_/, ""));
-      assert.ok(used.includes("config|get") && used.includes("sadd"), used.join());
+      for (const name of ["config|get", "pfcount", "sadd"]) assert.ok(used.includes(name), used.join());
       assert.deepEqual(
-        used.filter((name) => !READS.test(name) && !OTHER_SENDERS.test(name)),
+        used.filter((name) => !rights.includes(`+${name}`) && !OTHER_SENDERS.test(name)),
         [],
       );
     }
@@ -82,6 +83,20 @@ test("observe, adopt, fail over, restore and fail over again: no write fails out
 function sentinel(port: number, ...args: readonly string[]): Promise<unknown> {
   const target = { address: `127.0.0.1:${port}`, tls: false, login: { password: "sentinel-secret" } };
   return sendOnce("Sentinel", target, "SENTINEL", ...args);
+}
+
+/** A queue worker, which makes the health check probe for a write pause. */
+async function blockClient(t: TestContext, { sentinels }: Ports): Promise<void> {
+  const [, port] = (await sentinel(sentinels[0] ?? 0, "get-master-addr-by-name", "cache")) as string[];
+  const worker = new Redis(Number(port), "127.0.0.1", {
+    password: "redis-secret",
+    retryStrategy: () => null,
+  });
+  atEnd(t, () => worker.disconnect());
+  worker
+    .on("error", () => undefined)
+    .blpop("queue", 0)
+    .catch(() => undefined);
 }
 
 async function commandStatistics({ servers }: Ports): Promise<ReadonlyMap<string, string>> {
