@@ -22,8 +22,14 @@ export type AgentReport = Omit<AgentView, "zone" | "leaseUntilMs"> & {
 /** Who sent a report and when, and which coordinator passed it on. */
 export type ReportOrigin = Pick<AgentReport, "agentId" | "needsRelay" | "relayedBy"> & {
   readonly askedAtMs: number;
+  /** From `AgentReports.date`. */
+  readonly sentMs: number;
 };
 
+type DatedRequest = Pick<ReportOrigin, "askedAtMs" | "sentMs"> & { readonly receivedMs: number };
+
+/** The longest stall after which requests are still dated correctly. */
+const STALL_MAX_MS = 24 * 3_600_000;
 /** Allows for an agent whose clock runs slower than ours. */
 const CLOCK_DRIFT = 1.01;
 /** Reports of removed nodes are deleted once this many reports are stored. */
@@ -38,6 +44,8 @@ export class AgentReports {
   readonly #replica: Pick<Replica, "state">;
   readonly #clock: Clock;
   readonly #reports = new Map<NodeKey, AgentReport>();
+  /** The newest request of each agent's last two processes. A stalled coordinator reads their streams in any order. */
+  readonly #requests = new Map<string, readonly DatedRequest[]>();
   readonly #startedMs: number;
   #pruneThreshold = PRUNE_THRESHOLD;
 
@@ -72,20 +80,30 @@ export class AgentReports {
     };
   }
 
+  /** When a request was sent, on this coordinator's clock. That is long before its arrival if this process was stalled. */
+  date(agentId: string, askedAtMs: number): number {
+    const nowMs = this.#clock.monotonicMs();
+    const known = this.#requests.get(agentId) ?? [];
+    const last = known.find((each) => isSameProcess(each, askedAtMs, nowMs));
+    const elapsedMs = askedAtMs - (last?.askedAtMs ?? -Infinity);
+    const sentMs = Math.min(nowMs, (last?.sentMs ?? 0) + elapsedMs * CLOCK_DRIFT);
+    if (elapsedMs >= 0) {
+      const other = known.filter((each) => each !== last).slice(0, 1);
+      this.#requests.set(agentId, [{ askedAtMs, sentMs, receivedMs: nowMs }, ...other]);
+    }
+    return sentMs;
+  }
+
   /** Returns whether the report may change a plan. One that a newer report has overtaken on another route is dropped. */
   store(origin: ReportOrigin, report: GuardedNode): boolean {
     const key = nodeKey(report.node);
     const before = this.#reports.get(key);
-    // A restarted agent has another, random time origin.
-    const elapsedMs = origin.askedAtMs - (before?.askedAtMs ?? -Infinity);
-    if (elapsedMs < 0 && elapsedMs > -TIMING.calmMs) return false;
+    const { sentMs, askedAtMs } = origin;
+    const elapsedMs = askedAtMs - (before?.askedAtMs ?? -Infinity);
+    if (sentMs < (before?.sentMs ?? -Infinity)) return false;
     const reportedMs = this.#clock.monotonicMs();
     const silentMs = report.liveness?.silentMs ?? null;
     const respondedMs = silentMs === null ? (before?.respondedMs ?? null) : reportedMs - silentMs;
-    const sentMs = Math.min(
-      reportedMs,
-      elapsedMs < 0 ? Infinity : (before?.sentMs ?? Infinity) + elapsedMs * CLOCK_DRIFT,
-    );
     const writableMs =
       report.state === "leading" && silentMs !== null ? sentMs - silentMs : (before?.writableMs ?? null);
     // An agent that has just started reports a stored run ID, which it has not seen itself.
@@ -110,7 +128,7 @@ export class AgentReports {
       isStopping: report.isStopping,
       sample: report.sample,
       agentId: origin.agentId,
-      askedAtMs: origin.askedAtMs,
+      askedAtMs,
       needsRelay: origin.needsRelay,
       relayedBy,
       formerRunId,
@@ -143,6 +161,7 @@ export class AgentReports {
 
   /** Discards the reports of an agent that was removed. Its servers then count as having no agent. */
   forget(agentId: string): void {
+    this.#requests.delete(agentId);
     for (const [key, report] of this.#reports) if (report.agentId === agentId) this.#reports.delete(key);
   }
 
@@ -151,4 +170,10 @@ export class AgentReports {
       if (!this.#replica.state.nodes.has(key)) this.#reports.delete(key);
     this.#pruneThreshold = Math.max(PRUNE_THRESHOLD, 2 * this.#reports.size);
   }
+}
+
+/** Each process of an agent has a random time origin. If two are close by chance, the mistake lasts for a minute. */
+function isSameProcess(last: DatedRequest, askedAtMs: number, nowMs: number): boolean {
+  const elapsedMs = askedAtMs - last.askedAtMs;
+  return Math.abs(elapsedMs) < STALL_MAX_MS && (elapsedMs >= 0 || nowMs - last.receivedMs < TIMING.calmMs);
 }

@@ -180,13 +180,14 @@ export class Leases {
     relayedBy?: string,
   ): Promise<LeaseResponse | null> {
     const { log, replica, clock, onChange, onReport } = this.#options;
+    const sentMs = this.#reports.date(agentId, askedAtMs);
     const isFresh = (report: AgentReport | undefined): report is AgentReport =>
       report !== undefined && isFreshAt(clock.monotonicMs(), report);
     const isServed = (report: AgentReport | undefined): boolean =>
       isFresh(report) && report.needsRelay !== true;
     if (relayedBy !== undefined && nodes.some(({ node }) => isServed(this.#reports.received(node))))
       return null;
-    const origin = { agentId, askedAtMs, needsRelay, relayedBy };
+    const origin = { agentId, askedAtMs, sentMs, needsRelay, relayedBy };
     for (const each of nodes) {
       const { node } = each;
       // The agent may have received a lease with its assignment.
