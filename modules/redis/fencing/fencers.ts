@@ -45,6 +45,7 @@ const FORMER_SERVERS_MAX = 100;
 type FencerEntry = {
   readonly node: ScheduledNode;
   readonly fencer: FencerRunner;
+  readonly upstream: UpstreamWatch;
   readonly stopping: AbortController;
 };
 
@@ -98,7 +99,7 @@ export class Fencers {
     );
     for (const key of this.#ceded) wanted.delete(key);
     this.#assigned = wanted;
-    for (const [key, { node, fencer, stopping }] of new Map(this.#entries)) {
+    for (const [key, { node, fencer, upstream, stopping }] of new Map(this.#entries)) {
       const next = wanted.get(key);
       const isSameMode = next !== undefined && (next.guard === undefined) === (node.guard === undefined);
       if (isSameMode && next.epoch === node.epoch && isDeepStrictEqual(next.checks, node.checks)) continue;
@@ -106,14 +107,14 @@ export class Fencers {
       this.#entries.delete(key);
       // Roles may change while the server is not fenced, and its terms would be outdated when it is assigned again.
       if (!isSameMode) this.#memoryStoreFor(key).update({ terms: undefined, isOnThisHost: undefined });
-      else this.#start(key, next, fencer);
+      else this.#start(key, next, { fencer, upstream });
       // After a rename, the server is the same process, and replicates from the same one.
-      const [renamed] =
-        [...wanted].find(
-          ([other, each]) => other !== key && each.node.addr === node.node.addr && !this.#entries.has(other),
-        ) ?? [];
-      if (next === undefined && renamed !== undefined)
-        this.#memories.set(renamed, this.#memoryStoreFor(key).read());
+      const renamed = [...wanted].find(
+        ([other, each]) => other !== key && each.node.addr === node.node.addr && !this.#entries.has(other),
+      );
+      if (next !== undefined || renamed === undefined) continue;
+      this.#memories.set(renamed[0], this.#memoryStoreFor(key).read());
+      this.#start(...renamed, { upstream });
     }
     for (const [key, node] of wanted) {
       const { fencer } = this.#entries.get(key) ?? this.#start(key, node);
@@ -258,7 +259,7 @@ export class Fencers {
     }
   }
 
-  #start(key: NodeKey, node: ScheduledNode, previous?: FencerRunner): FencerEntry {
+  #start(key: NodeKey, node: ScheduledNode, previous: Partial<FencerEntry> = {}): FencerEntry {
     const { clock, logger, connect, findProcess } = this.#options;
     const { addr } = node.node;
     const { checks } = node;
@@ -275,6 +276,20 @@ export class Fencers {
         routes: () => ({ [addr]: addr, ...this.#assigned.get(key)?.guard?.routes }),
         isDryRun: isObserved,
       });
+    const upstream: UpstreamWatch = new UpstreamWatch(
+      {
+        memory,
+        connect: driverFor,
+        clock,
+        beat: this.#beat,
+        detach: (primary, options) => fencer.detachFrom(primary, options),
+        onReturn: (primary) => {
+          // A leader reconfigures replicas itself, and may rely on one staying detached.
+          if (!this.#hasLeader) void fencer.reattachTo(primary);
+        },
+      },
+      previous.upstream,
+    );
     const fencer: FencerRunner = new FencerRunner({
       addr,
       clock,
@@ -291,25 +306,15 @@ export class Fencers {
         memory,
         onLoss: () => fencer.wake(),
       }),
-      upstream: new UpstreamWatch({
-        memory,
-        connect: driverFor,
-        clock,
-        beat: this.#beat,
-        detach: (primary, options) => fencer.detachFrom(primary, options),
-        onReturn: (primary) => {
-          // A leader reconfigures replicas itself, and may rely on one staying detached.
-          if (!this.#hasLeader) void fencer.reattachTo(primary);
-        },
-      }),
+      upstream,
       failsafe: new Failsafe(clock, driverFor),
       serverCount: () => this.#entries.size,
       onChange: this.#requestLeases,
-      previous,
+      previous: previous.fencer,
       firstLeaseMs: node.guard?.firstLeaseMs,
       onFenceChange: (change) => this.#options.onFenceChange?.(node.node, change, isObserved),
     });
-    const entry = { node, fencer, stopping: new AbortController() };
+    const entry = { node, fencer, upstream, stopping: new AbortController() };
     this.#entries.set(key, entry);
     this.#work.wake();
     void fencer.run(entry.stopping.signal);

@@ -41,10 +41,12 @@ export class UpstreamWatch {
   #livingMs = 0;
   /** The last poll has failed, so the silence is not a stall of this agent. */
   #hasFailed = false;
-  #sighting: { readonly runId: string; readonly offset: number; readonly atMs: number } | null = null;
+  #sighting: { readonly runId: string; readonly offset: number; readonly atMs: number } | null;
 
-  constructor(options: UpstreamWatchOptions) {
+  /** @param previous The closed watch of the same server. A primary that is lost cannot be seen again. */
+  constructor(options: UpstreamWatchOptions, previous?: UpstreamWatch) {
     this.#options = options;
+    this.#sighting = previous === undefined ? null : previous.#sighting;
   }
 
   /** Polls the primary that the local server replicates from. Call it with every status of that server. */
