@@ -172,6 +172,20 @@ function withPrimary(primary: string, ...replicas: readonly string[]) {
 }
 
 /** A cluster with `failover: auto`. */
+test("the end of a drain keeps an interim primary only if its priority allows that", () => {
+  const interimAfterDrain = (choice: object) => {
+    const { machine, apply } = cacheOf("a:1", "b:1");
+    const node = { cluster: "cache", addr: "b:1" };
+    apply({ type: "setOverlay", node, overlay: { kind: "drain", reason: "", untilMs: null } });
+    apply({ type: "beginFailover", cluster: "cache", from: null, to: "b:1", isInterim: true, ...choice });
+    apply({ type: "endFailover", id: String(machine.view.index), isDone: true, note: "", pauseMs: null });
+    apply({ type: "setOverlay", node, overlay: null });
+    return primaryRecord(machine.view, "cache").isInterim;
+  };
+
+  assert.deepEqual([interimAfterDrain({}), interimAfterDrain({ hasPriorityZero: true })], [undefined, true]);
+});
+
 function cacheOf(...nodes: readonly string[]) {
   const machine = new StateMachine();
   const apply = (command: Command) => {

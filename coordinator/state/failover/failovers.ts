@@ -48,11 +48,12 @@ type BeginFailoverCommand = {
   readonly reason?: string;
   readonly isForStall?: true;
   readonly isInterim?: true;
+  readonly hasPriorityZero?: true;
 };
 
 export function beginFailover(
   context: ApplyContext,
-  { cluster, from, to, reason, isForStall, isInterim }: BeginFailoverCommand,
+  { cluster, from, to, reason, isForStall, isInterim, hasPriorityZero }: BeginFailoverCommand,
 ): CommandResult {
   const { state, index, atMs, by } = context;
   if (!state.nodes.has(nodeKey({ cluster, addr: to })))
@@ -72,7 +73,9 @@ export function beginFailover(
   const isOverridden =
     isInterim === true && state.nodes.get(nodeKey({ cluster, addr: to }))?.overlay !== null;
   const routing =
-    isOverridden && allows(state, "unattendedFailover") ? { ignoresOverride: true as const } : {};
+    isOverridden && allows(state, "unattendedFailover")
+      ? { ignoresOverride: true as const, ...(hasPriorityZero && { hasPriorityZero }) }
+      : {};
   const record = {
     id,
     cluster,

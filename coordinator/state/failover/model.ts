@@ -23,6 +23,8 @@ export type FailoverRecord = {
   readonly isForStall?: true;
   /** `to` was chosen only because it had the newest data, and hands over as soon as another server has them too. */
   readonly isInterim?: true;
+  /** `to` has `replica-priority 0`, so it is an interim primary whether or not it is in service. */
+  readonly hasPriorityZero?: true;
   /** `to` was out of service, and gets the writes nevertheless, because no other server can take them. */
   readonly ignoresOverride?: true;
   /** The timeline for operators. Absent in older records, and until the leader records it. */

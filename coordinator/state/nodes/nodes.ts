@@ -250,11 +250,11 @@ export function setNodeOverlay(
   const primary = primaryRecord(context.state, node.cluster);
   // A failover has ignored the earlier override, not this one.
   if (primary?.to === node.addr && primary.ignoresOverride === true) {
-    // Back in service, it has no reason to hand over.
+    // Back in service, it has no reason to hand over but its priority.
     const { ignoresOverride: _ignoresOverride, isInterim, ...record } = primary;
     context.state.failovers.set(record.id, {
       ...record,
-      ...(overlay !== null && isInterim && { isInterim }),
+      ...((overlay !== null || record.hasPriorityZero) && isInterim && { isInterim }),
     });
   }
   const change = overlay === null ? `override removed (was ${node.overlay?.kind ?? ""})` : overlay.kind;

@@ -13,6 +13,7 @@ import type {
   ReplicationEvidence,
 } from "../../../coordinator/state/failover/model.js";
 import type { Requester } from "../../../coordinator/state/requests.js";
+import type { PrimaryChoice } from "./view.js";
 
 export type JournalOptions = {
   readonly cluster: string;
@@ -50,7 +51,7 @@ export class Journal {
 
   /** Commits the intent to change the primary. @throws ClusterduckError as `Replica.propose`, or CONFLICT. */
   async begin(
-    change: Pick<FailoverRecord, "from" | "to" | "isForStall" | "isInterim"> & { readonly reason: string },
+    change: Pick<FailoverRecord, "from" | "to"> & Omit<PrimaryChoice, "addr" | "by">,
     { by, requestId }: Requester,
   ): Promise<FailoverRecord> {
     const { cluster, replica } = this.#options;

@@ -203,6 +203,7 @@ export type PrimaryChoice = {
   readonly reason: string;
   readonly isForStall?: true;
   readonly isInterim?: true;
+  readonly hasPriorityZero?: true;
 };
 
 /** Why `plan()` takes no action. */

@@ -164,6 +164,6 @@ function planAutoPromotion(view: ClusterView, server: LiveServer, cause: Cause):
         addr: server.addr,
         by: BY_AUTO_FAILOVER,
         ...cause,
-        ...(isInterim && { isInterim }),
+        ...(isInterim && { isInterim, ...(server.status.priority === 0 && { hasPriorityZero: true }) }),
       });
 }

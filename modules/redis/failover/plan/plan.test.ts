@@ -56,6 +56,7 @@ test("a poor primary that is ahead is promoted, and hands over if it is unwanted
     );
 
     assert.deepEqual([choice.addr, choice.isInterim], ["b:1", isInterim]);
+    assert.equal(choice.hasPriorityZero === true, status.priority === 0);
   }
   const interim = { record: { ...aView([]).record, isInterim: true } };
   assert.equal(planned([healthy, aServer("b:1", { isLinkUp: true })], interim), "switchover b:1");
