@@ -268,7 +268,8 @@ export class Reconciler {
     if (isIdle && hasServingPrimary(view)) this.#options.leases.endTransfer(view.name);
     if (view.primary?.agent != null && isServing(view, view.primary))
       void this.#options.leases.renewThrough(this.#observer.driverOf(view.primary.addr), view.primary);
-    if (await this.#options.handover.attempt(view, this.#stopping.signal)) return 0;
+    if (await this.#options.handover.attempt(view, this.#stopping.signal, () => this.#commitEvidence(view)))
+      return 0;
     const action = plan(view);
     if (action.kind === "probeAgain") return this.#commitEvidence(view).then(() => TIMING.retryMs);
     if (action.kind === "wait") return this.#onIdle(view, action, pending);

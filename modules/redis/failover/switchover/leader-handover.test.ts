@@ -11,6 +11,8 @@ const BOTH = ["a:1", "b:1"];
 /** c1 is the leader, and cannot reach "b:1". */
 function leader(reached: Record<string, string[]>, { isFailing = false } = {}) {
   const successors: (string | null)[] = [];
+  /** How many transfers had begun at each commit. */
+  const commits: number[] = [];
   const handover = new LeaderHandover(
     {
       transferLeadership: async (to) => {
@@ -33,11 +35,13 @@ function leader(reached: Record<string, string[]>, { isFailing = false } = {}) {
     const nowMs = NOW_MS + afterMs;
     const unseen = aServer("b:1", null, { agent: agent && anAgent({ reportedMs: nowMs, ...agent }) });
     const view = aView([aServer("a:1", isServing ? { role: "primary" } : null), unseen], { nowMs });
-    const hasTried = await handover.attempt(view, new AbortController().signal);
+    const hasTried = await handover.attempt(view, new AbortController().signal, async () => {
+      commits.push(successors.length);
+    });
     await setImmediate();
     return hasTried;
   };
-  return { successors, cycle };
+  return { successors, commits, cycle };
 }
 
 test("the leadership moves only to a coordinator that reaches more servers", async () => {
@@ -78,4 +82,12 @@ test("while the primary works, a coordinator hands over once a minute, and tries
   for (let afterMs = 0; afterMs < 100_000; afterMs += 500) await cycle(null, { afterMs });
 
   assert.deepEqual(successors, ["c2", "c3"]);
+});
+
+test("a leader records what it has seen before it hands over", async () => {
+  const { successors, commits, cycle } = leader({ c2: BOTH });
+
+  for (const afterMs of [0, 500, 1_000]) await cycle({ relayedBy: "c2" }, { afterMs });
+
+  assert.deepEqual([successors, commits], [["c2"], [0]]);
 });

@@ -34,8 +34,15 @@ export class LeaderHandover {
     this.#coordinators = coordinators;
   }
 
-  /** Resolves to whether it tried to hand over. Never rejects. */
-  async attempt(view: ClusterView, signal: AbortSignal): Promise<boolean> {
+  /**
+   * Resolves to whether it tried to hand over. Never rejects.
+   * @param commitEvidence Records what only this leader has seen, such as the exit of the primary.
+   */
+  async attempt(
+    view: ClusterView,
+    signal: AbortSignal,
+    commitEvidence: () => Promise<void>,
+  ): Promise<boolean> {
     const { name: cluster, servers, primary, nowMs } = view;
     if (view.mode !== "auto" || view.inProgress !== undefined) return false;
     const isUrgent = primary === undefined || !isServing(view, primary);
@@ -61,8 +68,8 @@ export class LeaderHandover {
       ...fields,
       why: "only the other coordinator reaches this server",
     });
-    await this.#log
-      .transferLeadership(to)
+    await commitEvidence()
+      .then(() => this.#log.transferLeadership(to))
       .catch((thrown: unknown) =>
         this.#logger.warn("failover.failed", { ...fields, message: messageOf(thrown) }),
       );
