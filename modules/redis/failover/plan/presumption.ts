@@ -21,7 +21,11 @@ export function hasClosed(view: ClusterView, server: ServerView): boolean {
     return false;
   const isRecorded = server === view.primary && view.evidence?.isClosed === true;
   if (isRecorded || hasRestartedFenced(view, server) || lastStatus?.isShuttingDown === true) return true;
-  return isClosedByServer === true && haveLinksEndedAt(view, server, probedMs);
+  // Links that had ended earlier show no more than those that never existed.
+  const sinceMs = Math.max(...linkEndsMs(view)) - probedMs;
+  const haveLinksEnded =
+    sinceMs < -TIMING.absentMs ? failure?.kind === "refused" : sinceMs <= TIMING.absentMs;
+  return isClosedByServer === true && haveLinksEnded;
 }
 
 /** The primary was last seen as a new process behind a fence, which only a promotion lifts. */
@@ -41,8 +45,13 @@ function isLinked({ servers }: ClusterView, { addr }: ServerView): boolean {
  */
 function hasVanishedWithAgent(view: ClusterView, server: ServerView, endedMs: number): boolean {
   if (lastResponseMs(view, server) > endedMs + TIMING.absentMs / 2) return false;
-  // A coordinator that was stalled notices the end of the stream late, so the agent's last report dates it too.
-  return [endedMs, server.agent?.sentMs ?? endedMs].some((atMs) => haveLinksEndedAt(view, server, atMs));
+  if (isLinked(view, server)) return false;
+  const endsMs = linkEndsMs(view);
+  if (endsMs.length === 0) return server.failure?.kind === "refused";
+  // A stalled coordinator notices the end of the stream late, and a replica that sends nothing the end of its link.
+  return [endedMs, server.agent?.sentMs ?? endedMs].some((atMs) =>
+    endsMs.some((endMs) => Math.abs(endMs - atMs) <= TIMING.absentMs),
+  );
 }
 
 /** A leader that started later has only the committed time. */
@@ -51,16 +60,11 @@ function lastResponseMs({ evidence, nowMs, wallMs }: ClusterView, server: Server
   return isWitness ? server.respondedMs : nowMs - wallMs + (evidence?.lastSeen?.atMs ?? Infinity);
 }
 
-function haveLinksEndedAt(view: ClusterView, server: ServerView, atMs: number): boolean {
-  const endMs = lastLinkEndMs(view, server);
-  // Replicas forget the end of their links when they restart.
-  return endMs === -Infinity ? server.failure?.kind === "refused" : Math.abs(endMs - atMs) <= TIMING.absentMs;
-}
-
-function lastLinkEndMs({ servers, nowMs }: ClusterView, { addr }: ServerView): number {
-  const ends = servers
+/** When the replicas lost their links. They forget that when they restart. */
+function linkEndsMs({ servers }: ClusterView): readonly number[] {
+  return servers
     .filter(isLive)
-    .filter(({ status }) => !status.isLinkUp || status.source === addr)
-    .map(({ status, probedMs }) => (status.isLinkUp ? nowMs : probedMs - (status.linkDownMs ?? Infinity)));
-  return Math.max(...ends);
+    .flatMap(({ status, probedMs }) =>
+      status.isLinkUp || status.linkDownMs === null ? [] : probedMs - status.linkDownMs,
+    );
 }
