@@ -106,7 +106,8 @@ export function outageProblems(name: string, view: ClusterView | null): readonly
     return [{ severity: "warning", isFallback: true, message, hint }];
   }
   if (primary === undefined || isHeldByOperator(view, primary) || isServing(view, primary)) return [];
-  if (nowMs - (primary.writableMs ?? -Infinity) < TIMING.absentMs) return [];
+  if (primary.isolation === undefined && nowMs - (primary.writableMs ?? -Infinity) < TIMING.absentMs)
+    return [];
   if (primary.status?.role === "fenced") return [{ isFallback: true, ...fencedPrimary(name, primary.addr) }];
   // A server that rejects only clusterduck's login may still serve its clients.
   const message =

@@ -79,7 +79,8 @@ export class IsolationWatch {
     // The replicas of a new primary need a moment to connect.
     if (nowMs >= Math.max(sinceMs + TIMING.heartbeatMs, askedMs + pauseMs)) {
       this.#suspicion.askedMs = nowMs;
-      void this.#runRound(this.#suspicion, nowMs, Math.max(seenMs, nowMs - TIMING.secondMs));
+      const onsetMs = Math.max(seenMs, nowMs - TIMING.secondMs);
+      void this.#runRound(this.#suspicion, nowMs, onsetMs, agent?.relayedBy === undefined);
     }
     const { isolation, clearedMs } = this.#suspicion;
     if (isolation === undefined)
@@ -99,8 +100,16 @@ export class IsolationWatch {
     };
   }
 
-  /** @param onsetMs When the isolation began, if this round is the first to find it. */
-  async #runRound(suspicion: Suspicion, startedMs: number, onsetMs: number): Promise<void> {
+  /**
+   * @param onsetMs When the isolation began, if this round is the first to find it.
+   * @param reachesHost The leader is in contact with the primary's host, so a coordinator there can respond.
+   */
+  async #runRound(
+    suspicion: Suspicion,
+    startedMs: number,
+    onsetMs: number,
+    reachesHost: boolean,
+  ): Promise<void> {
     const { cluster, coordinators, clock, signal, onChange } = this.#options;
     const responses = await askCoordinators(coordinators, cluster, signal);
     const isAlone = responses.length < 2 && coordinators.members().length > 1;
@@ -108,8 +117,8 @@ export class IsolationWatch {
     const failures = responses.filter(({ servers }) =>
       servers.some(({ addr, failure }) => addr === suspicion.addr && failure === "unreachable"),
     );
-    // A tie counts, because one of those that can connect is usually on the primary's own host.
-    if (failures.length > 0 && 2 * failures.length >= responses.length) {
+    // One of those that can connect is then usually on the primary's own host, and does not count.
+    if (failures.length > 0 && 2 * failures.length > responses.length - Number(reachesHost)) {
       suspicion.isolation = {
         sinceMs: suspicion.isolation?.sinceMs ?? onsetMs,
         untilMs: clock.monotonicMs(),
