@@ -327,14 +327,18 @@ export class Executor {
 
   #firstEvidence(
     view: ClusterView,
-    { id, to }: FailoverRecord,
+    { id, from, to }: FailoverRecord,
     statuses: { readonly candidate: ServerStatus; readonly primary: ServerStatus },
   ): ReplicationEvidence {
     const { state } = this.#options.replica;
     const others = view.servers
       .filter(isLive)
       .filter(({ addr, status }) => addr !== to && status.role !== "primary" && !status.isLoading);
-    const recent = others.filter((server) => replicaShortfall(view, server) === null);
+    // After a switchover, the former primary has all that its successor started with.
+    const recent = [
+      ...others.filter((server) => replicaShortfall(view, server) === null),
+      ...view.servers.filter(isLive).filter(({ addr, status }) => addr === from && status.role === "primary"),
+    ];
     const attached = others.filter(({ status }) => status.source === to && status.keys === 0);
     const roster = inheritedRoster(view, { ...(serverAt(view, to) as LiveServer), status: statuses.primary });
     const evidence = {

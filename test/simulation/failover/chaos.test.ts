@@ -174,6 +174,19 @@ const REGRESSIONS = {
   "a drained replica is promoted, and its drain ends before another server has caught up": "3401200",
   "the only node restarts unfenced, and gets a replica later": "3400057",
   "the agent of a primary with min-replicas-to-write reports, but receives nothing": "3400685",
+  "a stalled coordinator reads an agent's last reports after a rename": "3400742",
+  "the cluster is renamed when only an agent has seen that a replica has caught up": "3400374",
+  "a primary without a promotable replica exits, and the leader has never heard from its agent": "3401626",
+  "a primary and its agent exit when its replicas have long lost their links": "3402238 --wait-replicas 1",
+  "all ports are blocked just after a switchover": "3401788",
+  "a primary exits during a script": "3401284",
+  "a stalled replica has more than the AOFs of the leader's and another host": "3020173",
+  "a replica whose port was blocked has more than a restarted one, and no agent saw the end": "3020637",
+  "a replica is drained while the other is stalled, and the primary is partitioned": "3021104",
+  "a firewall resets the primary's connections, and one replica notices that late": "3500046",
+  "a coordinator reads an agent's old stream after its new one": "3501293",
+  "the leader cannot reach the primary's host, and the only other coordinator can": "3501823",
+  "the new primary's port is blocked just after a switchover": "3501596",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))

@@ -116,6 +116,7 @@ export class PromotionRules {
     const busyMs = Math.min(nowMs, busy.untilMs) - busy.sinceMs;
     // Only the local agent can tell busy from dead, so the rule needs a host without any other fault.
     const isOnlyBusy =
+      former.exitedMs <= busy.sinceMs &&
       !former.process.isDead &&
       nowMs < busy.untilMs + SAMPLING_SLACK_MS &&
       steadySinceMs(former) <= busy.sinceMs - STEADY_MS &&

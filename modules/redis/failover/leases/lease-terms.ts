@@ -12,6 +12,7 @@ import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import type { ServerStatus } from "../../../../common/redis/status.js";
 import type { PrimaryRecord } from "../../../../coordinator/state/failover/primary.js";
 import { isOldAgent } from "../identity.js";
+import { isLive } from "../view.js";
 import type { ClusterView, ServerView } from "../view.js";
 
 /** Whether the primary's agent fences it when this server stops replicating from it. */
@@ -86,10 +87,10 @@ function wantedTerms(
   const known = record?.replication?.terms?.watched;
   const others = servers.filter(({ addr }) => addr !== primary);
   const available = others.filter((server) => isAvailable(server) && server.status?.priority !== 0);
-  // A replica that is out of service may be about to stop, so the primary depends on it only if there is no other.
+  // A replica that is out of service may be about to stop, so the primary depends on it only if no other responds.
   const inService = available.filter(({ isOutOfService }) => !isOutOfService);
   // Without the failsafe the primary always needs its lease, so every node may replace it.
-  const watched = (!hasFailsafe ? others : inService.length > 0 ? inService : available).map(
+  const watched = (!hasFailsafe ? others : inService.some(isLive) ? inService : available).map(
     ({ addr, status }) => [addr, status?.runId ?? known?.[addr] ?? ""] as const,
   );
   return { leaseMs: leaseMsOf(policy), watched: Object.fromEntries(watched) };
