@@ -5,6 +5,7 @@ import { create } from "@bufbuild/protobuf";
 
 import { FailoverSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { describeFailover } from "./describe-failover.js";
+import { FAILOVER_LIST } from "./listings.js";
 
 const DONE = { cluster: "cache", to: "a:1", outcome: "done", summary: "SUMMARY" } as const;
 
@@ -70,4 +71,15 @@ test("an automatic failover has no requester, and its steps are timed in seconds
 
   assert.match(text, /Started automatically: 1970.*\+7\.3 s {2}promoted/s);
   assert.doesNotMatch(text, /Requested by|AOF/);
+});
+
+test("the list tells an unknown loss from none", () => {
+  const column = FAILOVER_LIST.columns({})["DATA-LOST"];
+
+  assert.deepEqual(
+    [{ kind: "failover" }, { kind: "initial" }, { kind: "failover", lostBytes: 53n }].map((fields) =>
+      column(create(FailoverSchema, { ...DONE, ...fields })),
+    ),
+    ["unknown", "-", "53 bytes"],
+  );
 });

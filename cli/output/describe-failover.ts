@@ -44,12 +44,15 @@ export function failoverHeading({ summary, cluster, to, outcome }: Failover): st
   return summary === "" ? `${cluster}: promotion of ${to}: ${stateLabel(outcome)}` : summary;
 }
 
-function describeLoss({ kind, by, outcome, lostBytes, backups }: Failover): string {
-  if (lostBytes !== undefined) return formatLoss(Number(lostBytes));
-  const isMeasurable = kind === "failover" && outcome === "done" && by !== BY_OBSERVATION;
-  if (isMeasurable && backups.length > 0)
-    return "unknown; the replication offsets are inconclusive, as after a restart";
-  return isMeasurable
-    ? "unknown; the old primary has not returned, or its replication offset is inconclusive, as after a restart"
-    : "";
+/** Only a completed failover by clusterduck can have lost writes that it might have measured. */
+export function isLossMeasurable({ kind, by, outcome }: Failover): boolean {
+  return kind === "failover" && outcome === "done" && by !== BY_OBSERVATION;
+}
+
+function describeLoss(failover: Failover): string {
+  if (failover.lostBytes !== undefined) return formatLoss(Number(failover.lostBytes));
+  if (!isLossMeasurable(failover)) return "";
+  return failover.backups.length > 0
+    ? "unknown; the replication offsets are inconclusive, as after a restart"
+    : "unknown; the old primary has not returned, or its replication offset is inconclusive, as after a restart";
 }

@@ -26,6 +26,7 @@ import type { Agent, Balancer, Node } from "../../proto/gen/clusterduck/v1/contr
 import { NodeStateSchema, OutcomeSchema } from "../../proto/gen/clusterduck/v1/model_pb.js";
 import type { NodeState, Outcome } from "../../proto/gen/clusterduck/v1/model_pb.js";
 import type { CliIo } from "../io.js";
+import { isLossMeasurable } from "./describe-failover.js";
 import { paint, paintState } from "./paint.js";
 import type { Listing } from "./print.js";
 
@@ -160,7 +161,10 @@ export const FAILOVER_LIST: Listing<typeof FailoverSchema> = {
     KIND: ({ kind, by, isPrediction }) =>
       by === BY_OBSERVATION && !isPrediction ? `${kind} (observed)` : kind || "-",
     OUTAGE: ({ pauseMs }) => (pauseMs === undefined ? "-" : formatOutage(pauseMs)),
-    "DATA-LOST": ({ lostBytes }) => (lostBytes === undefined ? "-" : formatBytes(Number(lostBytes))),
+    "DATA-LOST": (failover) => {
+      if (failover.lostBytes !== undefined) return formatBytes(Number(failover.lostBytes));
+      return isLossMeasurable(failover) ? "unknown" : "-";
+    },
     AGE: (failover) => age(failover.isPrediction ? failover.began : (failover.ended ?? failover.began), io),
     REASON: ({ reason, note }) => [...new Set([reason, note])].filter(Boolean).join("; "),
     BY: { wide: (failover) => failover.by },

@@ -61,10 +61,8 @@ export type ServerStatus = {
   readonly backlogStart: number | null;
   /** `replica-priority`: the lowest number is promoted first, and 0 is never promoted automatically. */
   readonly priority: number;
-  /** `min-replicas-to-write` is in effect. */
-  readonly hasMinReplicas: boolean;
-  /** `min-replicas-to-write` is in effect and no replica is in sync, so the server rejects all writes. */
-  readonly lacksReplicas: boolean;
+  /** The replicas that count for `min-replicas-to-write`. Null without that setting. */
+  readonly goodReplicas: number | null;
   /** True for a replica with `replica-read-only no`. */
   readonly isWritableReplica: boolean;
 };
@@ -143,8 +141,7 @@ export function statusFrom(fields: InfoLookup, keys: number): ServerStatus {
     failedWrites,
     backlogStart: hasWholeBacklog ? (numberOf(fields, "repl_backlog_first_byte_offset") ?? null) : null,
     priority: numberOf(fields, "slave_priority") ?? PRIORITY_DEFAULT,
-    hasMinReplicas: fields.has("min_slaves_good_slaves"),
-    lacksReplicas: fields.get("min_slaves_good_slaves") === "0",
+    goodReplicas: numberOf(fields, "min_slaves_good_slaves") ?? null,
     isWritableReplica: fields.get("slave_read_only") === "0",
   };
 }

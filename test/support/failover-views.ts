@@ -40,8 +40,7 @@ export function aStatus(changes: Partial<ServerStatus> = {}): ServerStatus {
     failedWrites: 0,
     backlogStart: null,
     priority: 100,
-    hasMinReplicas: false,
-    lacksReplicas: false,
+    goodReplicas: null,
     isWritableReplica: false,
     ...changes,
   };

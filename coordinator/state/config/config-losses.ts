@@ -23,7 +23,7 @@ export function configLossesOf(state: State, next: ReplicatedConfig): readonly s
     const change = nodeChangeOf(state, next, name);
     if (change !== null) return largeRemovalOf(change) ?? [];
     const nodes = clusterNodes(state, name);
-    return `cluster "${name}"${nodes.length === 0 ? "" : ` with ${counted(nodes.length, "node")}`}${usageNote(nodes)}`;
+    return `cluster "${name}"${nodes.length === 0 ? "" : ` with ${counted(nodes.length, "node")}`}${usageNote(nodes)}${renameNote(state, next, nodes)}`;
   });
 }
 
@@ -84,6 +84,16 @@ function usageNote(nodes: readonly NodeRecord[]): string {
     ...nodes.filter(isLivePrimary).map(({ addr }) => `primary ${addr}`),
   ];
   return facts.length === 0 ? "" : ` (${facts.join(", ")})`;
+}
+
+/** Names the new cluster that takes over the primary of a removed one. */
+function renameNote(state: State, next: ReplicatedConfig, nodes: readonly NodeRecord[]): string {
+  const primary = nodes.find(isLivePrimary)?.addr;
+  const successor = Object.values(next.clusters).find(
+    ({ name, nodes: listed }) =>
+      clusterConfig(state, name) === undefined && listed.some(({ addr }) => addr === primary),
+  );
+  return successor === undefined ? "" : `, whose primary continues in the new cluster "${successor.name}"`;
 }
 
 /** The live primary that a configuration removes while its replicas stay. No failover would replace it. */

@@ -156,6 +156,29 @@ test("a primary trigger's active addresses contain the new primary and not the o
   );
 });
 
+test("the end of a drain keeps an interim primary only if its priority allows that", () => {
+  const interimAfterDrain = (choice: object) => {
+    const { machine, apply } = cacheOf("a:1", "b:1");
+    const node = { cluster: "cache", addr: "b:1" };
+    apply({ type: "setOverlay", node, overlay: { kind: "drain", reason: "", untilMs: null } });
+    apply({ type: "beginFailover", cluster: "cache", from: null, to: "b:1", isInterim: true, ...choice });
+    apply({ type: "endFailover", id: String(machine.view.index), isDone: true, note: "", pauseMs: null });
+    apply({ type: "setOverlay", node, overlay: null });
+    return primaryRecord(machine.view, "cache").isInterim;
+  };
+
+  assert.deepEqual([interimAfterDrain({}), interimAfterDrain({ hasPriorityZero: true })], [undefined, true]);
+});
+
+test("the confirmation of a rename names the new cluster", () => {
+  const { machine } = withPrimary("a:1", "b:1");
+  const yaml = "clusters: {orders: {type: redis, nodes: [a:1, b:1], health_checks: [{type: info}]}}";
+
+  const [loss] = configLossesOf(machine.view, parseConfigText(yaml, "test.yaml", {}).replicated);
+
+  assert.match(loss, /^cluster "cache" .*, whose primary continues in the new cluster "orders"$/);
+});
+
 /** A cluster whose health checks have found one primary, with the replicas on standby. */
 function withPrimary(primary: string, ...replicas: readonly string[]) {
   const { machine, apply } = cacheOf(primary, ...replicas);
@@ -172,20 +195,6 @@ function withPrimary(primary: string, ...replicas: readonly string[]) {
 }
 
 /** A cluster with `failover: auto`. */
-test("the end of a drain keeps an interim primary only if its priority allows that", () => {
-  const interimAfterDrain = (choice: object) => {
-    const { machine, apply } = cacheOf("a:1", "b:1");
-    const node = { cluster: "cache", addr: "b:1" };
-    apply({ type: "setOverlay", node, overlay: { kind: "drain", reason: "", untilMs: null } });
-    apply({ type: "beginFailover", cluster: "cache", from: null, to: "b:1", isInterim: true, ...choice });
-    apply({ type: "endFailover", id: String(machine.view.index), isDone: true, note: "", pauseMs: null });
-    apply({ type: "setOverlay", node, overlay: null });
-    return primaryRecord(machine.view, "cache").isInterim;
-  };
-
-  assert.deepEqual([interimAfterDrain({}), interimAfterDrain({ hasPriorityZero: true })], [undefined, true]);
-});
-
 function cacheOf(...nodes: readonly string[]) {
   const machine = new StateMachine();
   const apply = (command: Command) => {

@@ -18,7 +18,7 @@ function leader(committed?: ReplicationEvidence, startMs = 0) {
   const watch = (
     seconds: number,
     replica: Replica,
-    { bytesPerSecond = 100, keys = (): number => 100, lacksReplicas = false } = {},
+    { bytesPerSecond = 100, keys = (): number => 100, goodReplicas = null, minReplicas = undefined } = {},
   ) => {
     for (let step = 0; step < 2 * seconds; step++) {
       state.nowMs += 500;
@@ -26,8 +26,16 @@ function leader(committed?: ReplicationEvidence, startMs = 0) {
       const { nowMs, offset } = state;
       const status = replica(offset);
       const replicas = [{ addr: "b:1", status: status === null ? null : aStatus(status) }];
-      const primary = aStatus({ role: "primary", offset, keys: keys(), lacksReplicas });
-      tracker.observe({ primary, replicas, policy: CONFIG_DEFAULTS.failover, nowMs, wallMs: nowMs, term: 1 });
+      const primary = aStatus({ role: "primary", offset, keys: keys(), goodReplicas });
+      tracker.observe({
+        primary,
+        replicas,
+        minReplicas,
+        policy: CONFIG_DEFAULTS.failover,
+        nowMs,
+        wallMs: nowMs,
+        term: 1,
+      });
       if (!tracker.isWorthCommitting(state.committed, nowMs)) continue;
       state.committed = tracker.evidence;
       state.commits++;
@@ -160,7 +168,7 @@ test("the pings of an idle primary do not make a snapshot with its last write to
 });
 
 test("a rejection of writes starts again if the primary has accepted writes that no leader saw", () => {
-  const rejecting = { bytesPerSecond: 0, lacksReplicas: true };
+  const rejecting = { bytesPerSecond: 0, goodReplicas: 0 };
   const requiredAfterGap = (writtenBytes: number, isNewLeader: boolean) => {
     const first = leader();
     first.watch(10, IN_SYNC);
@@ -178,4 +186,14 @@ test("a rejection of writes starts again if the primary has accepted writes that
     assert.ok(requiredAfterGap(0, isNewLeader) < 2_000);
     assert.equal(requiredAfterGap(1_000_000, isNewLeader), 1_002_000);
   }
+});
+
+test("a primary with too few good replicas counts as rejecting writes while its offset agrees", () => {
+  const rejectingForMs = (goodReplicas: number, bytesPerSecond: number) => {
+    const { state, watch } = leader();
+    watch(20, () => null, { goodReplicas, bytesPerSecond, minReplicas: { count: 2, maxLagMs: 1_000 } });
+    return state.nowMs - (state.committed?.rejection?.sinceMs ?? state.nowMs);
+  };
+
+  assert.deepEqual([rejectingForMs(1, 0), rejectingForMs(2, 0), rejectingForMs(1, 100)], [19_500, 0, 0]);
 });

@@ -243,14 +243,15 @@ export class EvidenceTracker {
     };
   }
 
-  /** After a gap in the observations, only the offset shows that the primary has not accepted writes in between. */
+  /** After a gap in the observations, or if the setting may have been lowered, only the offset shows that no write was accepted. */
   #rejection(
     before: ReplicationEvidence["rejection"],
-    { primary, policy, nowMs, wallMs }: ReplicationObservation,
+    { primary, minReplicas, policy, nowMs, wallMs }: ReplicationObservation,
   ): ReplicationEvidence["rejection"] {
-    const { lacksReplicas, hasBacklog, offset } = primary;
-    if (!lacksReplicas || !hasBacklog) return undefined;
-    const isUnbroken = nowMs - (this.#samples.at(-1)?.atMs ?? -Infinity) < TIMING.commandMs;
+    const { goodReplicas, hasBacklog, offset } = primary;
+    if ((goodReplicas ?? Infinity) >= (minReplicas?.count ?? 1) || !hasBacklog) return undefined;
+    const isUnbroken =
+      goodReplicas === 0 && nowMs - (this.#samples.at(-1)?.atMs ?? -Infinity) < TIMING.commandMs;
     if (before !== undefined && (isUnbroken || !provesWrites(offset - before.offset))) return before;
     const oldest = this.#samples.find(({ atMs }) => atMs >= nowMs - policy.maxLagMs);
     return {

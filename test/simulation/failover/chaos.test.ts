@@ -187,6 +187,7 @@ const REGRESSIONS = {
   "a coordinator reads an agent's old stream after its new one": "3501293",
   "the leader cannot reach the primary's host, and the only other coordinator can": "3501823",
   "the new primary's port is blocked just after a switchover": "3501596",
+  "the primary's link is up for a moment every few seconds": "3501240",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))

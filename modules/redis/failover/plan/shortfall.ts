@@ -17,6 +17,8 @@ export type Shortfall = {
   readonly isKnown: boolean;
 };
 
+type Holder = Pick<LiveServer, "addr" | "status"> & { readonly position: number | null };
+
 const known = (text: string): Shortfall => ({ text, isKnown: true });
 const unknown = (text: string): Shortfall => ({ text, isKnown: false });
 
@@ -31,7 +33,7 @@ export function shortfallOf(view: ClusterView, server: LiveServer): Shortfall | 
 /** For a primary that is back after a restart or a demotion. */
 function primaryShortfall(view: ClusterView, { status }: LiveServer): Shortfall | null {
   const position = positionOf(view, status);
-  if (isEmptied(view, status)) return known("is empty");
+  if (position === null && isEmptied(view, status)) return known("is empty");
   if (position === null) return hasWholeAof(view, status) ? null : unknown("may have lost data");
   if (!hasRestarted(view, status) || isAtLeast(position, view.evidence?.lastSeen?.offset)) return null;
   return snapshotShortfall(view, status, position);
@@ -41,22 +43,25 @@ function primaryShortfall(view: ClusterView, { status }: LiveServer): Shortfall 
 export function replicaShortfall(view: ClusterView, { addr, status }: LiveServer): Shortfall | null {
   if (isFlushed(view.evidence, status))
     return known("is empty, probably after a full sync that did not complete");
-  if (isProvenByPosition(view, status)) return null;
+  const position = positionOf(view, status);
+  // A position is a proof, whatever the leader thought of the replica before.
+  if (wasConnected(view, status) && isAtLeast(position, requiredPosition(view, status))) return null;
   const isUnwatched = wasUnwatched(view, addr) && !status.isLinkUp;
   if (!isUnwatched && isProvenByLink(view, addr, status)) return null;
-  const recorded = shortfallAtRejection(view, addr, status, recordedShortfall(view, addr, status));
+  const holder = { addr, status, position };
+  const recorded = shortfallAtRejection(view, holder, recordedShortfall(view, holder));
   const shortfall = isUnwatched
     ? (recorded ?? unknown("was not watched when the primary was last seen"))
     : recorded;
-  const isBeyondDoubt = isEmptied(view, status) || view.evidence?.outdated?.includes(addr) === true;
+  const isBeyondDoubt =
+    (position === null && isEmptied(view, status)) || view.evidence?.outdated?.includes(addr) === true;
   return shortfall !== null && isBeyondDoubt ? known(shortfall.text) : shortfall;
 }
 
-function recordedShortfall(view: ClusterView, addr: string, status: ServerStatus): Shortfall | null {
+function recordedShortfall(view: ClusterView, { addr, status, position }: Holder): Shortfall | null {
   const { evidence, policy } = view;
   if (evidence === undefined) return unknown("was not seen in sync with the primary");
   const entry = evidence.replicas[addr];
-  const position = positionOf(view, status);
   const disconnected = known(
     `was disconnected for more than ${formatDuration(policy.maxDisconnectMs)} (max_disconnect)`,
   );
@@ -84,17 +89,14 @@ function recordedShortfall(view: ClusterView, addr: string, status: ServerStatus
 /** With `min-replicas-to-write`, a primary rejects writes soon after it has lost its replicas, which then miss no more. */
 function shortfallAtRejection(
   view: ClusterView,
-  addr: string,
-  status: ServerStatus,
+  { addr, status, position }: Holder,
   recorded: Shortfall | null,
 ): Shortfall | null {
   const { rejection, replicas, lastSeen } = view.evidence ?? {};
-  const [entry, position] = [replicas?.[addr], positionOf(view, status)];
+  const entry = replicas?.[addr];
   if (recorded?.isKnown !== true || rejection === undefined || entry?.behindSinceMs == null) return recorded;
-  const [isSameProcess, isRecent] = [
-    status.runId === entry.runId,
-    isAtLeast(position, rejection.requiredOffset),
-  ];
+  const isSameProcess = status.runId === entry.runId;
+  const isRecent = isAtLeast(position, rejection.requiredOffset);
   // Unless the leader saw the primary's end, the primary may have accepted writes again.
   if (isRecent && isSameProcess && lastSeen !== undefined) return null;
   const hasKeptData = position === null ? status.linkDownMs === null && status.hasAof : isSameProcess;
@@ -111,25 +113,19 @@ function snapshotShortfall(view: ClusterView, status: ServerStatus, position: nu
     : unknown("restarted, and may have lost data");
 }
 
-/** The server has no keys although the cluster had some, and no writes have deleted them. */
-function isEmptied(view: ClusterView, status: ServerStatus): boolean {
-  const hasNothing = status.keys === 0 && !hasLoadedAof(status) && positionOf(view, status) === null;
-  return hasNothing && view.evidence?.keys !== 0;
+/** For a server without a position: it has no keys although the cluster had some, and no writes have deleted them. */
+function isEmptied({ evidence }: ClusterView, status: ServerStatus): boolean {
+  return status.keys === 0 && !hasLoadedAof(status) && evidence?.keys !== 0;
 }
 
 /**
- * Whether a restarted server has an AOF that shows no sign of damage. Far fewer keys than the primary had in its last
+ * Whether a restarted server without a position has an AOF that shows no sign of damage. Far fewer keys than the primary had in its last
  * second are such a sign, but prove no loss.
  */
 export function hasWholeAof(view: ClusterView, status: ServerStatus): boolean {
   const { lastSeen, keys = 0 } = view.evidence ?? {};
   const hasShrunk = lastSeen !== undefined && status.keys < keys * KEYS_TOLERANCE;
   return status.hasAof && !isEmptied(view, status) && !hasShrunk;
-}
-
-/** A position is a proof, whatever the leader thought of the replica before. */
-function isProvenByPosition(view: ClusterView, status: ServerStatus): boolean {
-  return wasConnected(view, status) && isAtLeast(positionOf(view, status), requiredPosition(view, status));
 }
 
 /** A server at this position lacks at most the writes of `max_lag`. Only `sampledPosition` also proves the opposite. */

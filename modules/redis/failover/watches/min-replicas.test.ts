@@ -8,7 +8,7 @@ import { MinReplicasReader } from "./min-replicas.js";
 /** Whether `min-replicas-to-write 1` counts as a fence, if "b:1" is in sync and the primary also lists `listed`. */
 async function isFence(listed, other) {
   const onlineReplicas = ["b:1", listed].map((addr) => ({ addr, isActive: true }));
-  const primary = aServer("a:1", { role: "primary", hasMinReplicas: true, onlineReplicas });
+  const primary = aServer("a:1", { role: "primary", goodReplicas: 1, onlineReplicas });
   const view = aView([primary, aServer("b:1", { source: "a:1", isLinkUp: true }), other]);
   const [reader, driver] = [new MinReplicasReader(), { getConfig: async () => "1" }];
   reader.observe(view, primary, driver);

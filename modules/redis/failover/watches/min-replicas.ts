@@ -19,9 +19,9 @@ export class MinReplicasReader {
     driver: Pick<RedisDriver, "getConfig">,
   ): Settings | undefined {
     const { status } = primary;
-    if (status.runId !== this.#runId || !status.hasMinReplicas)
+    if (status.runId !== this.#runId || status.goodReplicas === null)
       [this.#runId, this.#askedMs, this.#settings] = [status.runId, -Infinity, undefined];
-    if (!status.hasMinReplicas) return undefined;
+    if (status.goodReplicas === null) return undefined;
     if (view.nowMs - this.#askedMs >= TIMING.settingsMs) void this.#read(driver, view.nowMs);
     if (this.#settings === undefined)
       return view.evidence?.runId === status.runId ? view.evidence.minReplicas : undefined;

@@ -1,0 +1,45 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { aServer, anAgent } from "../../../../test/support/failover-views.js";
+import { FlappingWatch } from "./flapping.js";
+
+/** The second at which the primary first counts as flapping. It responds to the leader when `isUp`. */
+function foundAt(isUp: (second: number) => boolean, { hasAgentContact = false } = {}): number | null {
+  const watch = new FlappingWatch();
+  let respondedMs = 0;
+  for (let nowMs = 0; nowMs <= 60_000; nowMs += 100) {
+    if (isUp(nowMs / 1_000)) respondedMs = nowMs;
+    const agent = anAgent({ reportedMs: hasAgentContact ? nowMs : respondedMs });
+    const status = respondedMs === nowMs ? { role: "primary" } : null;
+    const failure = status === null ? { kind: "silent", message: "" } : null;
+    const primary = aServer("a:1", status, { respondedMs, agent, failure });
+    if (watch.apply(primary, undefined, { nowMs, downAfterMs: 5_000 }).isolation) return nowMs / 1_000;
+  }
+  return null;
+}
+
+test("a primary whose link is up only for moments has failed", () => {
+  for (const period of [2.5, 3.5, 4.5]) {
+    const second = foundAt((at) => at % period < 0.4);
+
+    assert.ok(second >= 10 && second <= 13, `${period}: ${second}`);
+  }
+});
+
+test("gaps with steady service between them, two gaps in a row, and a single long one are no flapping", () => {
+  const found = [
+    foundAt((at) => at % 5 < 2),
+    foundAt((at) => at < 1 || (at >= 4 && at < 4.3) || at >= 7.3),
+    foundAt((at) => at < 1 || at >= 30),
+  ];
+
+  assert.deepEqual(found, [null, null, null]);
+});
+
+test("a server that stalls repeatedly on a reachable host is not flapping", () => {
+  assert.equal(
+    foundAt((at) => at % 3 < 0.4, { hasAgentContact: true }),
+    null,
+  );
+});
