@@ -124,8 +124,11 @@ export class EvidenceTracker {
   recordPrimaryLoss({ maxLagMs, waitAof }: FailoverPolicy): void {
     const last = this.#samples.at(-1);
     if (this.#evidence === undefined || last === undefined || this.#evidence.lastSeen !== undefined) return;
-    const settledOffset = this.#offsetAt(last.atMs - SETTLE_MS) ?? 0;
-    const requiredOffset = this.#sampleAt(last.atMs - maxLagMs)?.writtenOffset;
+    const settledOffset =
+      this.#gapEnd(last.atMs - SETTLE_MS)?.offset ?? this.#offsetAt(last.atMs - SETTLE_MS) ?? 0;
+    const requiredOffset = this.#gapEnd(last.atMs - maxLagMs)
+      ? undefined
+      : this.#sampleAt(last.atMs - maxLagMs)?.writtenOffset;
     const required = requiredOffset === undefined ? {} : { requiredOffset };
     // A rewrite may shrink the AOF at any moment, and a power loss may take what the last seconds have added.
     const aofBytes = Math.min(...this.#samples.map((sample) => sample.aofBytes));
@@ -283,6 +286,13 @@ export class EvidenceTracker {
 
   #sampleAt(atMs: number): Sample | undefined {
     return this.#samples.findLast((sample) => sample.atMs <= atMs);
+  }
+
+  /** The next sample, if the primary had long been unobserved at that time, and may have accepted any number of writes. */
+  #gapEnd(atMs: number): Sample | undefined {
+    const [before, after] = [this.#sampleAt(atMs), this.#samples.find((sample) => sample.atMs > atMs)];
+    const isGap = before !== undefined && atMs - before.atMs >= TIMING.absentMs;
+    return isGap && after?.writtenOffset !== before.writtenOffset ? after : undefined;
   }
 }
 

@@ -188,6 +188,7 @@ const REGRESSIONS = {
   "the leader cannot reach the primary's host, and the only other coordinator can": "3501823",
   "the new primary's port is blocked just after a switchover": "3501596",
   "the primary's link is up for a moment every few seconds": "3501240",
+  "the primary crashes just after a partition in which it accepted writes": "3505658",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))
