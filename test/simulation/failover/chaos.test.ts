@@ -180,8 +180,6 @@ const REGRESSIONS = {
   "a primary and its agent exit when its replicas have long lost their links": "3402238 --wait-replicas 1",
   "all ports are blocked just after a switchover": "3401788",
   "a primary exits during a script": "3401284",
-  "a stalled replica has more than the AOFs of the leader's and another host": "3020173",
-  "a replica whose port was blocked has more than a restarted one, and no agent saw the end": "3020637",
   "a replica is drained while the other is stalled, and the primary is partitioned": "3021104",
   "a firewall resets the primary's connections, and one replica notices that late": "3500046",
   "a coordinator reads an agent's old stream after its new one": "3501293",

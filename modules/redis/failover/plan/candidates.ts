@@ -150,9 +150,6 @@ function replicaStanding(
   if (!replica.isKnownBehind) return "current";
   const lastWriteMs = lastWriteWallMs(view);
   const behindSinceMs = view.evidence?.replicas[server.addr]?.behindSinceMs;
-  // Nobody saw the end, so the replica may have caught up unless an agent saw more.
-  const isUnseen = lastWriteMs === null && view.evidence?.lastSeen === undefined;
-  if (isUnseen && isAtLeast(position, offsetSeenAfter(view, 0) ?? 0)) return "close";
   if (lastWriteMs === null || behindSinceMs == null) return "recent";
   return lastWriteMs - behindSinceMs <= 2 * TIMING.secondMs ? "close" : "recent";
 }
