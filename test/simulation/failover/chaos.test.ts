@@ -187,6 +187,8 @@ const REGRESSIONS = {
   "the new primary's port is blocked just after a switchover": "3501596",
   "the primary's link is up for a moment every few seconds": "3501240",
   "the primary crashes just after a partition in which it accepted writes": "3505658",
+  "the leader changes while the failover waits for data": "3507617",
+  "an isolated primary is reachable again when a successor returns": "3507159",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))

@@ -3,6 +3,7 @@ import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import { candidatesOf } from "./candidates.js";
 import type { PrimaryCandidate } from "./candidates.js";
 import { positionOf } from "../datasets/lineage.js";
+import { hasRestarted } from "./primary-health.js";
 import { isLive } from "../view.js";
 import type { ClusterView, ServerView } from "../view.js";
 
@@ -28,7 +29,7 @@ export function isAwaited(view: ClusterView, primary: ServerView, server: Server
     .filter(isLive)
     .some((each) => (positionOf(view, each.status) ?? -1) >= limit);
   // Each response of a server with a flapping link would prolong the wait.
-  const sinceMs = Math.min(server.probedMs, lostMs(primary) + TIMING.dataWaitMs - policy.downAfterMs);
+  const sinceMs = Math.min(server.probedMs, lostMs(view, primary) + TIMING.dataWaitMs - policy.downAfterMs);
   return !isOvertaken && nowMs - sinceMs < policy.downAfterMs;
 }
 
@@ -56,7 +57,7 @@ export function dataWaitFor(view: ClusterView, primary: ServerView, best: Primar
         shortfall?.isKnown === true ||
         evidence?.outdated?.includes(server.addr) !== true,
     );
-  const waitFor = (waitMs: number, sinceMs = lostMs(primary)): DataWait => ({
+  const waitFor = (waitMs: number, sinceMs = lostMs(view, primary)): DataWait => ({
     missing,
     untilMs: sinceMs + waitMs,
   });
@@ -77,7 +78,7 @@ export function dataWaitFor(view: ClusterView, primary: ServerView, best: Primar
   // An earlier leader has waited already.
   if (inProgress?.to === best.addr) return null;
   // Hosts that have lost power together do not return together.
-  const sinceMs = Math.max(lostMs(primary), nowMs - best.server.status.uptimeMs);
+  const sinceMs = Math.max(lostMs(view, primary), nowMs - best.server.status.uptimeMs);
   return waitFor(policy.waitForPrimaryMs ?? longWaitMs(view), sinceMs);
 }
 
@@ -98,9 +99,11 @@ function longWaitMs({ policy }: ClusterView): number {
   return Math.min(policy.busyTimeoutMs, TIMING.dataWaitMs);
 }
 
-/** When the primary last worked, as far as this coordinator has watched it. */
-function lostMs({ respondedMs, writableMs, watchedMs, isolation }: ServerView): number {
-  return Math.min(respondedMs, writableMs ?? watchedMs, isolation?.sinceMs ?? Infinity);
+/** When the primary last worked, as far as this coordinator has watched it or its restart shows. */
+function lostMs(view: ClusterView, primary: ServerView): number {
+  const { respondedMs, writableMs, watchedMs, isolation, status } = primary;
+  const restartedMs = status !== null && hasRestarted(view, status) ? view.nowMs - status.uptimeMs : Infinity;
+  return Math.min(respondedMs, writableMs ?? watchedMs, isolation?.sinceMs ?? Infinity, restartedMs);
 }
 
 function mayBePrimary({ status, isForeign }: ServerView): boolean {

@@ -22,6 +22,7 @@ type Suspicion = {
   readonly addr: string;
   readonly sinceMs: number;
   askedMs: number;
+  hadSuccessor?: boolean;
   /** When the last round began in which most coordinators could connect. Rounds overlap, so an earlier one may end later. */
   clearedMs: number;
   /** The period in which half of the coordinators could not connect. */
@@ -67,6 +68,11 @@ export class IsolationWatch {
         clearedMs: -Infinity,
       };
     const hasSuccessor = servers.some((each) => each.addr !== addr && each.status?.isLoading === false);
+    // Rounds were rare without a successor, so a new one must confirm the isolation before a failover.
+    const { isolation: found, hadSuccessor } = this.#suspicion;
+    if (hasSuccessor && hadSuccessor === false && found !== undefined)
+      this.#suspicion.isolation = { ...found, untilMs: found.sinceMs };
+    this.#suspicion.hadSuccessor = hasSuccessor;
     // A replica can be fenced or syncing for hours, and missing for longer.
     const [soonestMs, latestMs] = hasSuccessor
       ? [TIMING.pollMs, TIMING.absentMs]
