@@ -145,10 +145,9 @@ function judgeWriter(facts: WriterFacts, writer: Writer, target: string): Stoppe
   if (state === "writable" || state === "unfenceable") return { kind: state, addr };
   // An earlier report may predate a lease or a promotion.
   if (writer.finalFenceMs > (withheldSinceMs ?? Infinity)) return "fence";
-  const witnesses = witnessesOf(facts, writer, target);
-  const hasOnlyClosed = witnesses.length === 0 && writer.hasClosed === true && !writer.isReporting;
-  const isPresumed = state === "silent" && (!isGuarded || hasOnlyClosed);
+  const isPresumed = state === "silent" && !isGuarded;
   if (isPresumed && nowMs < presumedDeadMs) return { kind: "unguarded", addr, untilMs: presumedDeadMs };
+  const witnesses = witnessesOf(facts, writer, target);
   if (witnesses.length === 0 && isPresumed && writer.hasClosed === true) return "presumption";
   if (witnesses.length === 0 && !(isGuarded && writer.isReporting)) return { kind: "unwatched", addr };
   const failsafeMs = Math.min(...witnesses.map((witness) => confirmedUntilMs(writer, witness)));

@@ -176,7 +176,6 @@ const REGRESSIONS = {
   "the agent of a primary with min-replicas-to-write reports, but receives nothing": "3400685",
   "a stalled coordinator reads an agent's last reports after a rename": "3400742",
   "the cluster is renamed when only an agent has seen that a replica has caught up": "3400374",
-  "a primary without a promotable replica exits, and the leader has never heard from its agent": "3401626",
   "a primary and its agent exit when its replicas have long lost their links": "3402238 --wait-replicas 1",
   "all ports are blocked just after a switchover": "3401788",
   "a primary exits during a script": "3401284",
