@@ -5,8 +5,12 @@ import { aServer, anAgent } from "../../../../test/support/failover-views.js";
 import { FlappingWatch } from "./flapping.js";
 
 /** The second at which the primary first counts as flapping. It responds to the leader when `isUp`. */
-function foundAt(isUp: (second: number) => boolean, { hasAgentContact = false } = {}): number | null {
+function foundAt(
+  isUp: (second: number) => boolean,
+  { hasAgentContact = false, exclusion = null } = {},
+): number | null {
   const watch = new FlappingWatch();
+  const cluster = { servers: [aServer("b:1", {})], evidence: { replicas: { "b:1": { exclusion } } } };
   let respondedMs = 0;
   for (let nowMs = 0; nowMs <= 60_000; nowMs += 100) {
     if (isUp(nowMs / 1_000)) respondedMs = nowMs;
@@ -14,7 +18,7 @@ function foundAt(isUp: (second: number) => boolean, { hasAgentContact = false } 
     const status = respondedMs === nowMs ? { role: "primary" } : null;
     const failure = status === null ? { kind: "silent", message: "" } : null;
     const primary = aServer("a:1", status, { respondedMs, agent, failure });
-    if (watch.apply(primary, undefined, { nowMs, downAfterMs: 5_000 }).isolation) return nowMs / 1_000;
+    if (watch.apply(primary, cluster, { nowMs, downAfterMs: 5_000 }).isolation) return nowMs / 1_000;
   }
   return null;
 }
@@ -27,19 +31,27 @@ test("a primary whose link is up only for moments has failed", () => {
   }
 });
 
-test("gaps with steady service between them, two gaps in a row, and a single long one are no flapping", () => {
+test("gaps with steady service between them, two gaps in a row, and a long one are no flapping", () => {
   const found = [
-    foundAt((at) => at % 5 < 2),
+    foundAt((at) => at % 4.5 < 1.5),
+    foundAt((at) => at < 1 || (at >= 2.2 && at < 2.7)),
     foundAt((at) => at < 1 || (at >= 4 && at < 4.3) || at >= 7.3),
     foundAt((at) => at < 1 || at >= 30),
   ];
 
-  assert.deepEqual(found, [null, null, null]);
+  assert.deepEqual(found, [null, null, null, null]);
 });
 
 test("a server that stalls repeatedly on a reachable host is not flapping", () => {
   assert.equal(
     foundAt((at) => at % 3 < 0.4, { hasAgentContact: true }),
+    null,
+  );
+});
+
+test("a flapping primary stays if its replica lags", () => {
+  assert.equal(
+    foundAt((at) => at % 3 < 0.4, { exclusion: "lagging" }),
     null,
   );
 });

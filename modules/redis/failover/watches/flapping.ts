@@ -4,13 +4,15 @@ import type { ReplicationEvidence } from "../../../../coordinator/state/failover
 import { isFreshAt } from "../leases/agent-reports.js";
 import type { ServerView } from "../view.js";
 
-/** It lasts from the first silence, and `silentMs` is the last. */
-type Outage = { readonly sinceMs: number; readonly silentMs: number; readonly isFlapping: boolean };
+/** A series of silences, with responses in between. */
+type Outage = {
+  readonly sinceMs: number;
+  /** When the primary was last found silent. */
+  readonly silentMs: number;
+  readonly isFlapping: boolean;
+};
 
 type Times = { readonly nowMs: number; readonly downAfterMs: number };
-
-/** A primary counts as seen for a second after each response, so this is one second of steady responses. */
-const STEADY_MS = 2 * TIMING.secondMs;
 
 export class FlappingWatch {
   #addr = "";
@@ -18,13 +20,27 @@ export class FlappingWatch {
   #unseen: Outage | undefined;
 
   /** Returns a flapping primary as failed since its first silence. */
-  apply(primary: ServerView, evidence: ReplicationEvidence | undefined, times: Times): ServerView {
+  apply(
+    primary: ServerView,
+    {
+      servers,
+      evidence,
+    }: { readonly servers: readonly ServerView[]; readonly evidence: ReplicationEvidence | undefined },
+    times: Times,
+  ): ServerView {
     if (primary.addr !== this.#addr) this.#rejecting = this.#unseen = undefined;
     this.#addr = primary.addr;
     this.#rejecting = followRejections(this.#rejecting, primary, evidence?.minReplicas?.maxLagMs, times);
     this.#unseen = followSilences(this.#unseen, primary, times);
-    const outage = [this.#rejecting, this.#unseen].find((each) => each?.isFlapping);
-    if (outage === undefined || primary.status?.role === "fenced") return primary;
+    // A primary that accepts writes now and then is better than none, and than one that lacks its data.
+    const hasSuccessor = servers.some(
+      ({ addr, status }) =>
+        status !== null && status.priority > 0 && evidence?.replicas[addr]?.exclusion === null,
+    );
+    const outage = [this.#rejecting, hasSuccessor ? this.#unseen : undefined].find(
+      (each) => each?.isFlapping,
+    );
+    if (outage === undefined) return primary;
     return {
       ...primary,
       isolation: { sinceMs: outage.sinceMs, untilMs: times.nowMs, symptom: "had an unstable link" },
@@ -50,18 +66,17 @@ function followRejections(
     : undefined;
 }
 
-/** The primary's whole host vanishes again and again, for twice `down_after`. */
+/** The primary's whole host vanishes again and again for twice `down_after`. A second of responses ends the outage. */
 function followSilences(
-  outage: Outage | undefined,
+  before: Outage | undefined,
   { failure, respondedMs, agent }: ServerView,
   { nowMs, downAfterMs }: Times,
 ): Outage | undefined {
-  const isUnseen =
-    failure?.kind === "silent" && nowMs - respondedMs >= TIMING.secondMs && !isFreshAt(nowMs, agent);
-  if (!isUnseen) return outage !== undefined && nowMs - outage.silentMs < STEADY_MS ? outage : undefined;
-  // Without a view in between, only the time of its last response shows that the primary has worked since.
-  const sinceMs =
-    outage !== undefined && respondedMs - outage.silentMs < STEADY_MS ? outage.sinceMs : respondedMs;
-  const hasRelapsed = respondedMs - sinceMs >= TIMING.secondMs;
-  return { sinceMs, silentMs: nowMs, isFlapping: hasRelapsed && nowMs - sinceMs >= 2 * downAfterMs };
+  const outage = before !== undefined && respondedMs - before.silentMs < TIMING.secondMs ? before : undefined;
+  const silenceMs = nowMs - respondedMs;
+  if (failure?.kind !== "silent" || silenceMs < TIMING.secondMs || isFreshAt(nowMs, agent)) return outage;
+  const sinceMs = outage?.sinceMs ?? respondedMs;
+  // A longer silence is an ordinary loss, for which the failover may wait for data.
+  const isIntermittent = silenceMs < downAfterMs;
+  return { sinceMs, silentMs: nowMs, isFlapping: isIntermittent && nowMs - sinceMs >= 2 * downAfterMs };
 }

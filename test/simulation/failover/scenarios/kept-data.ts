@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 
 import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import { stopCoordinators } from "../harmless-faults.js";
-import { partition, powerOff, stallRedis, together } from "../host-faults.js";
+import { partition, powerOff, stallHost, stallRedis, together } from "../host-faults.js";
 import { quickScenario } from "../scenario.js";
 import { assertHasWrite, runUntil, start } from "../scene.js";
 import type { FailoverWorld } from "../world.js";
@@ -110,3 +110,28 @@ quickScenario("the proof of a promotion does not outlast a restart of the promot
   assert.equal(promoted.takesWrites, false);
   assert.match(world.problems.join(), /may hold confirmed writes/);
 });
+
+for (const upMs of [400, 800, 1_600])
+  quickScenario(
+    `a primary whose host runs for ${upMs} ms between pauses is replaced once, or left alone`,
+    async () => {
+      const { world, servers } = await start();
+      const [primary] = servers;
+      await world.run(3_000);
+      const records = (): readonly string[] =>
+        [...(world.tier.leader?.state.failovers.values() ?? [])].map(({ to }) => to);
+      const before = records().length;
+
+      for (let pause = 0; pause < 6; pause++) {
+        const wake = stallHost(world, primary);
+        await world.run(3_000);
+        wake();
+        await world.run(upMs);
+      }
+      await runUntil(world, 50, () => world.unhealthyReason === "");
+
+      const promoted = records().slice(before);
+      assert.ok(promoted.length <= 1 && !promoted.includes(primary.addr), promoted.join());
+      if (upMs !== 800) assert.equal(promoted.length, upMs === 400 ? 1 : 0);
+    },
+  );
