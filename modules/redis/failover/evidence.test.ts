@@ -197,3 +197,15 @@ test("a primary with too few good replicas counts as rejecting writes while its 
 
   assert.deepEqual([rejectingForMs(1, 0), rejectingForMs(2, 0), rejectingForMs(1, 100)], [19_500, 0, 0]);
 });
+
+test("a replica is not measured against an offset from before a gap in the observations", () => {
+  const { tracker, state, watch } = leader();
+  watch(10, IN_SYNC);
+  state.nowMs += 3_000;
+  state.offset += 300;
+  watch(0.5, () => null);
+
+  tracker.recordPrimaryLoss(CONFIG_DEFAULTS.failover);
+
+  assert.equal(tracker.evidence.lastSeen.settledOffset, state.offset);
+});

@@ -291,8 +291,8 @@ export class EvidenceTracker {
   /** The next sample, if the primary had long been unobserved at that time, and may have accepted any number of writes. */
   #gapEnd(atMs: number): Sample | undefined {
     const [before, after] = [this.#sampleAt(atMs), this.#samples.find((sample) => sample.atMs > atMs)];
-    const isGap = before !== undefined && atMs - before.atMs >= TIMING.absentMs;
-    return isGap && after?.writtenOffset !== before.writtenOffset ? after : undefined;
+    const isGap = before !== undefined && after !== undefined && after.atMs - before.atMs >= TIMING.absentMs;
+    return isGap && after.writtenOffset !== before.writtenOffset ? after : undefined;
   }
 }
 
