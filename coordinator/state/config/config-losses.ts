@@ -90,8 +90,10 @@ function usageNote(nodes: readonly NodeRecord[]): string {
 function renameNote(state: State, next: ReplicatedConfig, nodes: readonly NodeRecord[]): string {
   const primary = nodes.find(isLivePrimary)?.addr;
   const successor = Object.values(next.clusters).find(
-    ({ name, nodes: listed }) =>
-      clusterConfig(state, name) === undefined && listed.some(({ addr }) => addr === primary),
+    ({ name, failover, nodes: listed }) =>
+      failover === "auto" &&
+      clusterConfig(state, name) === undefined &&
+      listed.some(({ addr }) => addr === primary),
   );
   return successor === undefined ? "" : `, whose primary continues in the new cluster "${successor.name}"`;
 }

@@ -172,7 +172,8 @@ test("the end of a drain keeps an interim primary only if its priority allows th
 
 test("the confirmation of a rename names the new cluster", () => {
   const { machine } = withPrimary("a:1", "b:1");
-  const yaml = "clusters: {orders: {type: redis, nodes: [a:1, b:1], health_checks: [{type: info}]}}";
+  const yaml =
+    "clusters: {orders: {type: redis, failover: auto, nodes: [a:1, b:1], health_checks: [{type: info}]}}";
 
   const [loss] = configLossesOf(machine.view, parseConfigText(yaml, "test.yaml", {}).replicated);
 
