@@ -48,10 +48,16 @@ test("observe, adopt, fail over, restore and fail over again: no write fails out
       await blockClient(t, ports);
     }
     if (step === "--save") {
-      const used = [...(await commandStatistics(ports))]
-        .filter(([key, counts]) => statistics.get(key) !== counts)
-        .map(([key]) => key.replace(/^\d+ cmdstat_/, ""));
-      for (const name of ["config|get", "pfcount", "sadd"]) assert.ok(used.includes(name), used.join());
+      let used: readonly string[] = [];
+      await until(
+        async () => {
+          used = [...(await commandStatistics(ports))]
+            .filter(([key, counts]) => statistics.get(key) !== counts)
+            .map(([key]) => key.replace(/^\d+ cmdstat_/, ""));
+          return ["config|get", "pfcount", "sadd"].every((name) => used.includes(name));
+        },
+        () => `the servers are checked and written to: ${used.join()}`,
+      );
       assert.deepEqual(
         used.filter((name) => !rights.includes(`+${name}`) && !OTHER_SENDERS.test(name)),
         [],

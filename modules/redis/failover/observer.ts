@@ -234,7 +234,7 @@ export class ClusterObserver {
     const primary = withSightings(server, seen, nowMs);
     if (clusterConfig(replica.state, cluster)?.failover !== "auto") return primary;
     const { downAfterMs } = failoverPolicyOf(replica.state, cluster);
-    const steady = this.#flapping.apply(primary, evidence, { nowMs, downAfterMs });
+    const steady = this.#flapping.apply(primary, { servers, evidence }, { nowMs, downAfterMs });
     return steady === primary
       ? this.#isolation.apply(primary, Math.max(seen.reportedMs, seen.advancedMs), { servers, evidence })
       : steady;

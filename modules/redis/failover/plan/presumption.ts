@@ -21,7 +21,7 @@ export function hasClosed(view: ClusterView, server: ServerView): boolean {
     return false;
   const isRecorded = server === view.primary && view.evidence?.isClosed === true;
   if (isRecorded || hasRestartedFenced(view, server) || lastStatus?.isShuttingDown === true) return true;
-  // Links that had ended earlier show no more than those that never existed.
+  // If the links had ended long before, or never existed, refused connections must confirm the exit.
   const sinceMs = Math.max(...linkEndsMs(view)) - probedMs;
   const haveLinksEnded =
     sinceMs < -TIMING.absentMs ? failure?.kind === "refused" : sinceMs <= TIMING.absentMs;

@@ -25,7 +25,7 @@ type Suspicion = {
   hadSuccessor?: boolean;
   /** When the last round began in which most coordinators could connect. Rounds overlap, so an earlier one may end later. */
   clearedMs: number;
-  /** The period in which half of the coordinators could not connect. */
+  /** The period in which most coordinators on other hosts could not connect. */
   isolation?: ServerView["isolation"];
 };
 
@@ -123,7 +123,7 @@ export class IsolationWatch {
     const failures = responses.filter(({ servers }) =>
       servers.some(({ addr, failure }) => addr === suspicion.addr && failure === "unreachable"),
     );
-    // One of those that can connect is then usually on the primary's own host, and does not count.
+    // With `reachesHost`, one response is usually from the primary's own host, and does not count.
     if (failures.length > 0 && 2 * failures.length > responses.length - Number(reachesHost)) {
       suspicion.isolation = {
         sinceMs: suspicion.isolation?.sinceMs ?? onsetMs,
