@@ -18,7 +18,7 @@ function leader(committed?: ReplicationEvidence, startMs = 0) {
   const watch = (
     seconds: number,
     replica: Replica,
-    { bytesPerSecond = 100, keys = (): number => 100, goodReplicas = null, minReplicas = undefined } = {},
+    { bytesPerSecond = 100, keys = (): number => 100, goodReplicas = null, minReplicas } = {},
   ) => {
     for (let step = 0; step < 2 * seconds; step++) {
       state.nowMs += 500;

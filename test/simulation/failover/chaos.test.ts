@@ -188,6 +188,10 @@ const REGRESSIONS = {
   "the primary crashes just after a partition in which it accepted writes": "3505658",
   "the leader changes while the failover waits for data": "3507617",
   "an isolated primary is reachable again when a successor returns": "3507159",
+  "the leader cannot reach a replica that is in sync, and is lost with the primary":
+    "3509260 --faults 1,3,4,6,8",
+  "the primary restarts without a fence after a minute without a leader": "3509449 --faults 1,3,4,5,7",
+  "the chosen replica restarts empty before its promotion": "3509960",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))

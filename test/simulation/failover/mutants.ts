@@ -119,8 +119,8 @@ export const MUTANTS: readonly Mutant[] = [
   [
     "every replica is eligible",
     `${FAILOVER}/plan/shortfall.ts`,
-    "!isUnwatched && isProvenByLink(view, addr, status)",
-    "true",
+    "if (isProvenByLink(view, addr, status)) return unwatched;",
+    "return null;",
   ],
   [
     "the replica with the least data is promoted",

@@ -7,6 +7,7 @@ import type { NodeKey, NodeRef } from "../../../../common/model/node.js";
 import { AGENT_GRACE_MS } from "../../../../coordinator/decide/housekeeping.js";
 import type { Replica } from "../../../../coordinator/replica/replica.js";
 import { fencingAgentOf, knownAgentOf } from "../../../../coordinator/state/agents/agents.js";
+import { primaryRecord } from "../../../../coordinator/state/failover/primary.js";
 import type { AgentView } from "../view.js";
 
 export type AgentReport = Omit<AgentView, "zone" | "leaseUntilMs"> & {
@@ -104,8 +105,8 @@ export class AgentReports {
     const reportedMs = this.#clock.monotonicMs();
     const silentMs = report.liveness?.silentMs ?? null;
     const respondedMs = silentMs === null ? (before?.respondedMs ?? null) : reportedMs - silentMs;
-    const writableMs =
-      report.state === "leading" && silentMs !== null ? sentMs - silentMs : (before?.writableMs ?? null);
+    const isWritable = report.state === "leading" && silentMs !== null && !this.#hasRestarted(report);
+    const writableMs = isWritable ? sentMs - silentMs : (before?.writableMs ?? null);
     // An agent that has just started reports a stored run ID, which it has not seen itself.
     const isSameAgent = elapsedMs >= 0 && elapsedMs < TIMING.rareMs && before?.liveness?.silentMs != null;
     const formerRunId = isSameAgent
@@ -163,6 +164,12 @@ export class AgentReports {
   forget(agentId: string): void {
     this.#requests.delete(agentId);
     for (const [key, report] of this.#reports) if (report.agentId === agentId) this.#reports.delete(key);
+  }
+
+  /** A primary that restarts without a fence is writable again. Its downtime must not count against its replicas. */
+  #hasRestarted({ node, runId }: GuardedNode): boolean {
+    const record = primaryRecord(this.#replica.state, node.cluster);
+    return record?.to === node.addr && !!runId && runId !== (record.replication?.runId ?? runId);
   }
 
   #pruneRemovedNodes(): void {

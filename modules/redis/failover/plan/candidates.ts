@@ -77,6 +77,11 @@ export function wasPromotedByUs(
   );
 }
 
+/** Whether the failover in progress has chosen this process. After a restart, it may have other data. */
+export function wasChosen({ inProgress, wallMs }: ClusterView, { addr, status }: LiveServer): boolean {
+  return inProgress?.to === addr && status.uptimeMs + TIMING.secondMs >= wallMs - inProgress.beganAtMs;
+}
+
 function factsOf(view: ClusterView, server: LiveServer): PrimaryCandidate {
   const { addr, status } = server;
   const isPrimary = server === view.primary;
@@ -95,7 +100,7 @@ function factsOf(view: ClusterView, server: LiveServer): PrimaryCandidate {
     standing: isPrimary ? primaryStanding(view, server, position) : replicaStanding(view, data),
     ineligibility: objection,
     isEligible: !isPrimary && objection === null,
-    isUpToDate: view.inProgress?.to === addr || (!isRestarted && !data.isKnownBehind),
+    isUpToDate: wasChosen(view, server) || (!isRestarted && !data.isKnownBehind),
     isRestartedReplica: isRestarted,
     defersToPrimary: defersToPrimary(view, server),
     isDamaged: status.hasFailedWrites && !isPrimary,

@@ -6,6 +6,7 @@ import {
   EMPTY,
   FROM_AOF,
   exited,
+  failoverTo,
   fenced,
   fromRdb,
   planned,
@@ -53,9 +54,10 @@ test("after a long power cut, the first host to return waits for the others", ()
 });
 
 test("a primary with an old snapshot waits 30 s for a replica that was in sync, and not for an outdated one", () => {
-  const after = (watchedAgoMs, changes = {}) =>
+  // The leader is new, so only the uptime shows how long the replica has had to return.
+  const after = (uptimeMs, changes = {}) =>
     planned(
-      [{ ...fenced("a:1", fromRdb(400)), watchedMs: NOW_MS - watchedAgoMs }, aServer("b:1", null)],
+      [{ ...fenced("a:1", { ...fromRdb(400), uptimeMs }), watchedMs: NOW_MS }, aServer("b:1", null)],
       changes,
     );
 
@@ -67,7 +69,7 @@ test("a primary with an old snapshot waits 30 s for a replica that was in sync, 
 test("a primary that loads for long is replaced by a replica that lacks its last writes", () => {
   const after = (lostMs) =>
     planned([
-      { ...fenced("a:1", { ...FROM_AOF, isLoading: true }), writableMs: NOW_MS - lostMs },
+      { ...fenced("a:1", { ...FROM_AOF, isLoading: true, uptimeMs: 1_000 }), writableMs: NOW_MS - lostMs },
       fenced("b:1", { offset: 800 }),
     ]);
 
@@ -91,6 +93,24 @@ test("an empty primary waits for an operator while a replica is missing, unless 
     planned(servers, { policy: { ...CONFIG_DEFAULTS.failover, acceptDataLoss: true } }),
     "begin a:1",
   );
+});
+
+test("a server that restarts from an empty snapshot waits for an operator, like any empty one", () => {
+  const empty = { ...fromRdb(0), keys: 0, uptimeMs: 600_000 };
+
+  assert.match(planned([exited(600_000), fenced("b:1", empty)], UNSEEN), /no replica is eligible/);
+  assert.match(
+    planned([{ ...fenced("a:1", empty), watchedMs: 0 }, aServer("b:1", null)], UNSEEN),
+    /b:1 still holds/,
+  );
+});
+
+test("the target of a failover has to wait for data again if it restarts", () => {
+  const inProgress = { ...failoverTo("b:1"), beganAtMs: NOW_MS - 10_000 };
+  const after = (uptimeMs) =>
+    planned([exited(20_000), fenced("b:1", { ...fromRdb(500), uptimeMs })], { ...UNSEEN, inProgress });
+
+  assert.deepEqual([after(15_000), after(2_000)], ["promote b:1", "abort"]);
 });
 
 test("replica-priority 0 holds for a cache too", () => {

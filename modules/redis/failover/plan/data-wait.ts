@@ -1,6 +1,6 @@
 /** How long a failover waits for servers that may hold newer data than the best one that responds. Pure. */
 import { TIMING } from "../../../../common/model/redis/failover-timing.js";
-import { candidatesOf } from "./candidates.js";
+import { candidatesOf, wasChosen } from "./candidates.js";
 import type { PrimaryCandidate } from "./candidates.js";
 import { positionOf } from "../datasets/lineage.js";
 import { hasRestarted } from "./primary-health.js";
@@ -46,7 +46,7 @@ function positionLimitOf({ evidence }: ClusterView, { addr, failure, attempts }:
 
 /** Null if `best` can be promoted without giving up data that a missing server may hold. The rules are in order. */
 export function dataWaitFor(view: ClusterView, primary: ServerView, best: PrimaryCandidate): DataWait | null {
-  const { policy, nowMs, evidence, inProgress } = view;
+  const { policy, nowMs, evidence } = view;
   const { shortfall } = best;
   const eligible = candidatesOf(view).filter(({ isEligible }) => isEligible);
   const missing = view.servers
@@ -76,7 +76,7 @@ export function dataWaitFor(view: ClusterView, primary: ServerView, best: Primar
   if (policy.acceptDataLoss === true) return waitFor(policy.waitForPrimaryMs ?? shortWaitMs(view));
   if (shortfall?.isKnown === true) return waitFor(Infinity);
   // An earlier leader has waited already.
-  if (inProgress?.to === best.addr) return null;
+  if (wasChosen(view, best.server)) return null;
   // Hosts that have lost power together do not return together.
   const sinceMs = Math.max(lostMs(view, primary), nowMs - best.server.status.uptimeMs);
   return waitFor(policy.waitForPrimaryMs ?? longWaitMs(view), sinceMs);

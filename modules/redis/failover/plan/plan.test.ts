@@ -261,7 +261,7 @@ for (const [what, primary, replica, expected] of RESTARTS)
   test(`the newest data wins when the primary restarts with ${what}`, () => {
     const other = replica === null ? aServer("b:1", null) : fenced("b:1", replica);
 
-    assert.match(planned([fenced("a:1", primary), other]), expected);
+    assert.match(planned([fenced("a:1", { ...primary, uptimeMs: 1_000 }), other]), expected);
   });
 
 test("a primary that crashed on a running host stays if its AOF has more keys than the replica", () => {

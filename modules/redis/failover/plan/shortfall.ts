@@ -46,13 +46,13 @@ export function replicaShortfall(view: ClusterView, { addr, status }: LiveServer
   const position = positionOf(view, status);
   // A position is a proof, whatever the leader thought of the replica before.
   if (wasConnected(view, status) && isAtLeast(position, requiredPosition(view, status))) return null;
-  const isUnwatched = wasUnwatched(view, addr) && !status.isLinkUp;
-  if (!isUnwatched && isProvenByLink(view, addr, status)) return null;
+  const unwatched =
+    wasUnwatched(view, addr) && !status.isLinkUp
+      ? unknown("was not watched when the primary was last seen")
+      : null;
+  if (isProvenByLink(view, addr, status)) return unwatched;
   const holder = { addr, status, position };
-  const recorded = shortfallAtRejection(view, holder, recordedShortfall(view, holder));
-  const shortfall = isUnwatched
-    ? (recorded ?? unknown("was not watched when the primary was last seen"))
-    : recorded;
+  const shortfall = shortfallAtRejection(view, holder, recordedShortfall(view, holder)) ?? unwatched;
   const isBeyondDoubt =
     (position === null && isEmptied(view, status)) || view.evidence?.outdated?.includes(addr) === true;
   return shortfall !== null && isBeyondDoubt ? known(shortfall.text) : shortfall;
@@ -106,6 +106,7 @@ function shortfallAtRejection(
 }
 
 function snapshotShortfall(view: ClusterView, status: ServerStatus, position: number): Shortfall {
+  if (isEmptied(view, status)) return known("restarted from an empty snapshot");
   return position < (sampledPosition(view, status) ?? 0)
     ? known(
         `restarted from a snapshot that lacks more than ${formatDuration(view.policy.maxLagMs)} of writes (max_lag)`,
@@ -113,7 +114,7 @@ function snapshotShortfall(view: ClusterView, status: ServerStatus, position: nu
     : unknown("restarted, and may have lost data");
 }
 
-/** For a server without a position: it has no keys although the cluster had some, and no writes have deleted them. */
+/** For a server that is not known to be recent: it has no keys although the cluster had some, and no writes have deleted them. */
 function isEmptied({ evidence }: ClusterView, status: ServerStatus): boolean {
   return status.keys === 0 && !hasLoadedAof(status) && evidence?.keys !== 0;
 }
