@@ -233,8 +233,8 @@ export class ClusterObserver {
     const nowMs = clock.monotonicMs();
     const primary = withSightings(server, seen, nowMs);
     if (clusterConfig(replica.state, cluster)?.failover !== "auto") return primary;
-    const { downAfterMs } = failoverPolicyOf(replica.state, cluster);
-    const steady = this.#flapping.apply(primary, { servers, evidence }, { nowMs, downAfterMs });
+    const policy = failoverPolicyOf(replica.state, cluster);
+    const steady = this.#flapping.apply(primary, { servers, evidence, policy, nowMs });
     return steady === primary
       ? this.#isolation.apply(primary, Math.max(seen.reportedMs, seen.advancedMs), { servers, evidence })
       : steady;

@@ -7,7 +7,7 @@ import { FlappingWatch } from "./flapping.js";
 /** The second at which the primary first counts as flapping. It responds to the leader when `isUp`. */
 function foundAt(
   isUp: (second: number) => boolean,
-  { hasAgentContact = false, exclusion = null } = {},
+  { hasAgentContact = false, exclusion = null, acceptDataLoss = false } = {},
 ): number | null {
   const watch = new FlappingWatch();
   const cluster = { servers: [aServer("b:1", {})], evidence: { replicas: { "b:1": { exclusion } } } };
@@ -18,13 +18,14 @@ function foundAt(
     const status = respondedMs === nowMs ? { role: "primary" } : null;
     const failure = status === null ? { kind: "silent", message: "" } : null;
     const primary = aServer("a:1", status, { respondedMs, agent, failure });
-    if (watch.apply(primary, cluster, { nowMs, downAfterMs: 5_000 }).isolation) return nowMs / 1_000;
+    if (watch.apply(primary, { ...cluster, policy: { downAfterMs: 5_000, acceptDataLoss }, nowMs }).isolation)
+      return nowMs / 1_000;
   }
   return null;
 }
 
 test("a primary whose link is up only for moments has failed", () => {
-  for (const period of [2.5, 3.5, 4.5]) {
+  for (const period of [2.5, 3.5, 4.5, 5.2, 8]) {
     const second = foundAt((at) => at % period < 0.4);
 
     assert.ok(second >= 10 && second <= 13, `${period}: ${second}`);
@@ -49,9 +50,32 @@ test("a server that stalls repeatedly on a reachable host is not flapping", () =
   );
 });
 
-test("a flapping primary stays if its replica lags", () => {
-  assert.equal(
-    foundAt((at) => at % 3 < 0.4, { exclusion: "lagging" }),
-    null,
+test("a flapping primary stays if its replica lags, unless the cluster is a cache", () => {
+  const found = (acceptDataLoss) => foundAt((at) => at % 3 < 0.4, { exclusion: "lagging", acceptDataLoss });
+
+  assert.equal(found(false), null);
+  assert.notEqual(found(true), null);
+});
+
+test("the verdict holds during a gap that is longer than down_after, and ends if the primary stays away", () => {
+  const watch = new FlappingWatch();
+  const cluster = {
+    servers: [aServer("b:1", {})],
+    evidence: { replicas: { "b:1": { exclusion: null } } },
+    policy: { downAfterMs: 5_000 },
+  };
+  const isFlapping = (respondedMs, nowMs, kind = "silent") => {
+    const primary = aServer("a:1", null, { respondedMs, agent: null, failure: { kind, message: "" } });
+    return watch.apply(primary, { ...cluster, nowMs }).isolation !== undefined;
+  };
+
+  assert.deepEqual(
+    [
+      isFlapping(0, 6_500),
+      isFlapping(7_000, 10_000),
+      isFlapping(7_000, 13_000),
+      isFlapping(7_000, 20_000, "refused"),
+    ],
+    [false, true, true, false],
   );
 });

@@ -1,8 +1,7 @@
 /** A primary behind a flapping link responds now and then, so it is never silent for `down_after`. Clients cannot use it. */
 import { TIMING } from "../../../../common/model/redis/failover-timing.js";
-import type { ReplicationEvidence } from "../../../../coordinator/state/failover/model.js";
 import { isFreshAt } from "../leases/agent-reports.js";
-import type { ServerView } from "../view.js";
+import type { ClusterView, ServerView } from "../view.js";
 
 /** A series of silences, with responses in between. */
 type Outage = {
@@ -22,28 +21,24 @@ export class FlappingWatch {
   /** Returns a flapping primary as failed since its first silence. */
   apply(
     primary: ServerView,
-    {
-      servers,
-      evidence,
-    }: { readonly servers: readonly ServerView[]; readonly evidence: ReplicationEvidence | undefined },
-    times: Times,
+    { servers, evidence, policy, nowMs }: Pick<ClusterView, "servers" | "evidence" | "policy" | "nowMs">,
   ): ServerView {
+    const times = { nowMs, downAfterMs: policy.downAfterMs };
     if (primary.addr !== this.#addr) this.#rejecting = this.#unseen = undefined;
     this.#addr = primary.addr;
     this.#rejecting = followRejections(this.#rejecting, primary, evidence?.minReplicas?.maxLagMs, times);
     this.#unseen = followSilences(this.#unseen, primary, times);
-    // A primary that accepts writes now and then is better than none, and than one that lacks its data.
-    const hasSuccessor = servers.some(
-      ({ addr, status }) =>
-        status !== null && status.priority > 0 && evidence?.replicas[addr]?.exclusion === null,
-    );
+    // Without a replica that may replace it, the primary stays, because it still accepts some writes.
+    const hasSuccessor = servers
+      .filter(({ addr, status }) => addr !== primary.addr && status !== null && status.priority > 0)
+      .some(({ addr }) => policy.acceptDataLoss === true || evidence?.replicas[addr]?.exclusion === null);
     const outage = [this.#rejecting, hasSuccessor ? this.#unseen : undefined].find(
       (each) => each?.isFlapping,
     );
     if (outage === undefined) return primary;
     return {
       ...primary,
-      isolation: { sinceMs: outage.sinceMs, untilMs: times.nowMs, symptom: "had an unstable link" },
+      isolation: { sinceMs: outage.sinceMs, untilMs: nowMs, symptom: "had an unstable link" },
       status: null,
       failure: { kind: "silent", message: "its link is unstable" },
     };
@@ -74,9 +69,10 @@ function followSilences(
 ): Outage | undefined {
   const outage = before !== undefined && respondedMs - before.silentMs < TIMING.secondMs ? before : undefined;
   const silenceMs = nowMs - respondedMs;
+  if (silenceMs >= 2 * downAfterMs) return undefined;
   if (failure?.kind !== "silent" || silenceMs < TIMING.secondMs || isFreshAt(nowMs, agent)) return outage;
   const sinceMs = outage?.sinceMs ?? respondedMs;
-  // A longer silence is an ordinary loss, for which the failover may wait for data.
-  const isIntermittent = silenceMs < downAfterMs;
-  return { sinceMs, silentMs: nowMs, isFlapping: isIntermittent && nowMs - sinceMs >= 2 * downAfterMs };
+  // A long silence starts no verdict. It is an ordinary loss, for which the failover may wait for data.
+  const isDue = silenceMs < downAfterMs && nowMs - sinceMs >= 2 * downAfterMs;
+  return { sinceMs, silentMs: nowMs, isFlapping: isDue || outage?.isFlapping === true };
 }
