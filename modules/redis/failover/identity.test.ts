@@ -34,6 +34,8 @@ test("a server is trusted only if its agent reports it, or if it is known while 
       { runId: "new", role: "fenced" },
       false,
     ],
+    ["a former primary with our history", stopped, { runId: "new", role: "primary" }, true],
+    ["a primary with another history", stopped, { ...stranger, role: "primary" }, false],
     ["old agent", anAgent(), stranger, true],
     ["no agent", null, stranger, true],
   ]) {

@@ -3,6 +3,7 @@ import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
 import type { NodeRecord } from "../../../coordinator/state/model.js";
+import { hasEpoch } from "../safety/history.js";
 import type { AgentView, ClusterView, FailoverProblem, ProbeFailure, ServerView } from "./view.js";
 
 const UNIDENTIFIED: ProbeFailure = {
@@ -30,14 +31,17 @@ export function identityFailure(
     [confirmedRunId, lastRunId].includes(status.runId) ||
     (status.isLinkUp && status.replicationId === evidence?.history[0]?.id);
   const hasOtherServer = isReporting && agent.state !== "unable" && agent.runId !== "";
-  // Where addresses do not move between pods, a server that still waits for a role or for a node is not another application's.
+  // Where addresses do not move between pods, a server is not another application's if it waits for a role or has our history.
   const isAway =
     agent.state === "unable" ||
     (Number.isFinite(agent.reportedMs) && nowMs - agent.reportedMs >= TIMING.absentMs);
   const hadChance = isAway || status.uptimeMs >= TIMING.restartMs;
   const isWaiting =
     status.role === "fenced" || (!status.isLinkUp && [record?.to, record?.replaced].includes(status.source));
-  const isUnclaimed = isWaiting && hadChance && policy.connectBy !== "ip";
+  const hasOurHistory = [status.replicationId, status.previous?.id].some((id) =>
+    hasEpoch(evidence?.history ?? [], id),
+  );
+  const isUnclaimed = (isWaiting || hasOurHistory) && hadChance && policy.connectBy !== "ip";
   return (isKnown || isUnclaimed) && !hasOtherServer ? null : UNIDENTIFIED;
 }
 
