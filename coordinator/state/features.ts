@@ -190,7 +190,7 @@ export const SINCE = {
   requestEvidence: 23,
   /** A trigger run with an unknown outcome is followed by one for the present state, and every sent alert is resolved. */
   convergentTriggers: 23,
-  /** A failover policy has `accept_data_loss`, an interim primary gets traffic despite its override, and records follow a rename. */
+  /** A failover policy has `accept_data_loss`, an interim primary gets traffic despite its override, records follow a rename, and evidence has a term. */
   unattendedFailover: 23,
 } as const;
 

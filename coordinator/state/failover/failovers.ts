@@ -176,12 +176,16 @@ type NoteFailoverCommand = {
   readonly lostBytes?: number;
   readonly backup?: DatasetBackup;
   readonly replication?: ReplicationEvidence;
+  /** The command is rejected in any other term, because a deposed leader's evidence would replace newer evidence. */
+  readonly term?: number;
 };
 
 export function noteFailover(
   context: ApplyContext,
-  { id, steps, lostBytes, backup, replication }: NoteFailoverCommand,
+  { id, steps, lostBytes, backup, replication, term }: NoteFailoverCommand,
 ): CommandResult {
+  if (term !== undefined && term !== context.term)
+    return wrongTerm(context, "The evidence was collected", term);
   const { state } = context;
   const existing = state.failovers.get(id);
   if (existing === undefined) return refused("NOT_FOUND", `Failover ${id} is not in the failover history`);

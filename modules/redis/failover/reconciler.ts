@@ -6,6 +6,7 @@ import { RepeatFilter } from "../../../common/logging/failure-log-throttle.js";
 import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import { failoverInProgress } from "../../../coordinator/state/failover/failovers.js";
 import type { FailoverRecord } from "../../../coordinator/state/failover/model.js";
+import { allows } from "../../../coordinator/state/features.js";
 import { isObserved, primaryRecord } from "../../../coordinator/state/failover/primary.js";
 import type { Requester } from "../../../coordinator/state/requests.js";
 import { clusterConfig } from "../../../coordinator/state/state.js";
@@ -331,7 +332,10 @@ export class Reconciler {
 
   async #commitEvidence(view: ClusterView, { keepsTerms = false } = {}): Promise<void> {
     const replication = this.#observer.evidenceToCommit(view, { keepsTerms });
-    if (replication !== null) await this.#journal.note(view.record?.id ?? "", [], { replication });
+    const { isLeader, term } = this.#options.log.leadership();
+    if (replication === null || !isLeader) return;
+    const stamp = allows(this.#options.replica.state, "unattendedFailover") ? { term } : {};
+    await this.#journal.note(view.record?.id ?? "", [], { replication, ...stamp });
   }
 
   /**

@@ -192,6 +192,10 @@ const REGRESSIONS = {
     "3509260 --faults 1,3,4,6,8",
   "the primary restarts without a fence after a minute without a leader": "3509449 --faults 1,3,4,5,7",
   "the chosen replica restarts empty before its promotion": "3509960",
+  "a deposed leader's evidence is committed after its successor's": "3601199 --faults 1,2,3,4,6",
+  "a former primary returns to a leader that has never seen it, and its agent hangs":
+    "3600865 --faults 1,2,4",
+  "a former primary restarts from a snapshot, without a fence or an agent": "3600161 --faults 8,9",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))
