@@ -175,9 +175,10 @@ test("the confirmation of a rename names the new cluster", () => {
   const yaml =
     "clusters: {orders: {type: redis, failover: auto, nodes: [a:1, b:1], health_checks: [{type: info}]}}";
 
-  const [loss] = configLossesOf(machine.view, parseConfigText(yaml, "test.yaml", {}).replicated);
+  const lossOf = (text) => configLossesOf(machine.view, parseConfigText(text, "test.yaml", {}).replicated)[0];
 
-  assert.match(loss, /^cluster "cache" .*, whose primary continues in the new cluster "orders"$/);
+  assert.match(lossOf(yaml), /^cluster "cache" .*, whose primary continues in the new cluster "orders"$/);
+  assert.doesNotMatch(lossOf(yaml.replace("auto", "manual")), /continues/);
 });
 
 /** A cluster whose health checks have found one primary, with the replicas on standby. */

@@ -166,7 +166,7 @@ export class AgentReports {
     for (const [key, report] of this.#reports) if (report.agentId === agentId) this.#reports.delete(key);
   }
 
-  /** A primary that restarts without a fence is writable again. Its downtime must not count against its replicas. */
+  /** Writes after an unfenced restart do not count, because the replicas would look disconnected for the whole downtime. */
   #hasRestarted({ node, runId }: GuardedNode): boolean {
     const record = primaryRecord(this.#replica.state, node.cluster);
     return record?.to === node.addr && !!runId && runId !== (record.replication?.runId ?? runId);

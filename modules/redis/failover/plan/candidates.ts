@@ -79,7 +79,7 @@ export function wasPromotedByUs(
 
 /** Whether the failover in progress has chosen this process. After a restart, it may have other data. */
 export function wasChosen({ inProgress, wallMs }: ClusterView, { addr, status }: LiveServer): boolean {
-  return inProgress?.to === addr && status.uptimeMs + TIMING.secondMs >= wallMs - inProgress.beganAtMs;
+  return inProgress?.to === addr && status.uptimeMs >= wallMs - inProgress.beganAtMs;
 }
 
 function factsOf(view: ClusterView, server: LiveServer): PrimaryCandidate {

@@ -105,12 +105,22 @@ test("a server that restarts from an empty snapshot waits for an operator, like 
   );
 });
 
+test("an empty snapshot whose offset is recent is an emptied queue, so the wait for a replica ends", () => {
+  const lastSeen = { ...someEvidence().lastSeen, requiredOffset: 500 };
+  const primary = fenced("a:1", { ...fromRdb(600), hasBacklog: true, keys: 0, uptimeMs: 30_000 });
+
+  assert.equal(
+    planned([primary, aServer("b:1", null)], { evidence: someEvidence({ lastSeen }) }),
+    "begin a:1",
+  );
+});
+
 test("the target of a failover has to wait for data again if it restarts", () => {
   const inProgress = { ...failoverTo("b:1"), beganAtMs: NOW_MS - 10_000 };
   const after = (uptimeMs) =>
     planned([exited(20_000), fenced("b:1", { ...fromRdb(500), uptimeMs })], { ...UNSEEN, inProgress });
 
-  assert.deepEqual([after(15_000), after(2_000)], ["promote b:1", "abort"]);
+  assert.deepEqual([after(15_000), after(9_000), after(2_000)], ["promote b:1", "abort", "abort"]);
 });
 
 test("replica-priority 0 holds for a cache too", () => {

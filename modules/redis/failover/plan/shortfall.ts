@@ -106,8 +106,10 @@ function shortfallAtRejection(
 }
 
 function snapshotShortfall(view: ClusterView, status: ServerStatus, position: number): Shortfall {
-  if (isEmptied(view, status)) return known("restarted from an empty snapshot");
-  return position < (sampledPosition(view, status) ?? 0)
+  const required = sampledPosition(view, status);
+  if (isEmptied(view, status) && !isAtLeast(position, required))
+    return known("restarted from an empty snapshot");
+  return position < (required ?? 0)
     ? known(
         `restarted from a snapshot that lacks more than ${formatDuration(view.policy.maxLagMs)} of writes (max_lag)`,
       )
