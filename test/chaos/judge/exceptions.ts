@@ -26,7 +26,8 @@ export class Loss {
   /** The rules ask at every tick of an outage. */
   readonly #seenStoppedMs = new Map<string, number>();
 
-  constructor(evidence: Evidence, write: Write) {
+  /** @param servedMs The application's last write, which is later than `write` if the other clients are idle. */
+  constructor(evidence: Evidence, write: Write, servedMs: number) {
     const last = lastRightfulWrite(evidence, write);
     this.waiting = new Waiting(evidence, last);
     this.#evidence = evidence;
@@ -34,7 +35,7 @@ export class Loss {
     this.#settled = writeBefore(evidence, last, LAG_MS);
     this.#recent = writeBefore(evidence, last, LIMITS.reactionMs);
     this.#withoutAgent = periodsWithoutAgent(evidence, last.host);
-    this.#wasAlone = wasAlone(evidence, last);
+    this.#wasAlone = wasAlone(evidence, last, Math.max(last.endedMs, servedMs));
   }
 
   exceptionAt(atMs: number): Exception | null {
@@ -119,20 +120,26 @@ export class Loss {
 
 /** Returns the loss that is the latest at a given time. Null before the first write. */
 export function lossesOf(evidence: Evidence): (atMs: number) => Loss | null {
-  const { history, timeline } = evidence;
-  const losses = new Map<Write, Loss>();
+  const { history, timeline, datasets } = evidence;
+  const losses = new Map<string, Loss>();
   // A server that becomes the primary out of the application's reach is the primary all the same.
   const firsts = new Set(
     evidence.reigns.flatMap(({ host, first }, at, all) => (host === all[at - 1]?.host ? [] : first)),
   );
-  const writes = history.writes.filter(
-    (write) => write.isAcknowledged && (!timeline.isHidden(write.host, write.sentMs) || firsts.has(write)),
+  const writes = history.writes.filter(({ isAcknowledged }) => isAcknowledged);
+  const inReach = new Set(
+    writes.filter((write) => !timeline.isHidden(write.host, write.sentMs) || firsts.has(write)),
   );
   return (atMs) => {
-    const last = writes.findLast(({ endedMs }) => endedMs <= atMs);
+    const servedMs = history.servedMs.findLast((each) => each <= atMs) ?? -Infinity;
+    // The application has seen all that a primary had accepted when it last served the application.
+    const wasSeen = ({ host, endedMs }: Write): boolean =>
+      endedMs <= servedMs && datasets.lastRead(host, servedMs)?.isPrimary === true;
+    const last = writes.findLast((write) => write.endedMs <= atMs && (inReach.has(write) || wasSeen(write)));
     if (last === undefined) return null;
-    if (!losses.has(last)) losses.set(last, new Loss(evidence, last));
-    return losses.get(last) ?? null;
+    const key = `${last.id} ${servedMs}`;
+    if (!losses.has(key)) losses.set(key, new Loss(evidence, last, servedMs));
+    return losses.get(key) ?? null;
   };
 }
 
@@ -155,18 +162,15 @@ function periodsWithoutAgent({ timeline, history }: Evidence, host: Host): reado
  * Whether the primary had no replica that could replace it. Its agent then lets it write without the coordinators, because
  * it cannot tell its own partition from their failure. A replica counts from its sync until it exits or is long gone.
  */
-function wasAlone({ timeline, datasets }: Evidence, last: Write): boolean {
-  const period = { fromMs: last.endedMs - LAG_MS - LIMITS.rejoinMs, untilMs: last.endedMs };
+function wasAlone({ timeline, datasets }: Evidence, last: Write, untilMs: number): boolean {
+  const period = { fromMs: untilMs - LAG_MS - LIMITS.rejoinMs, untilMs };
   return timeline.servers.every((host) => {
     const isStandby = (atMs: number): boolean =>
       datasets.lastRead(host, atMs)?.source === last.host &&
       timeline.connects(host, last.host, atMs) &&
       timeline.reachesMajority(host, "redis", atMs);
     const spell = periodsOf(period, isStandby).findLast((each) => lengthOf(each) >= LIMITS.rejoinMs);
-    return (
-      spell === undefined ||
-      timeline.exitOf(host, { fromMs: spell.untilMs, untilMs: last.endedMs }) !== undefined
-    );
+    return spell === undefined || timeline.exitOf(host, { fromMs: spell.untilMs, untilMs }) !== undefined;
   });
 }
 
@@ -180,7 +184,9 @@ function lastRightfulWrite(evidence: Evidence, last: Write): Write {
     endedMs <= last.endedMs &&
     !isUnattended(evidence, host, endedMs) &&
     evidence.reigns.findLast(
-      ({ first }) => first.endedMs <= endedMs && !isUnattended(evidence, first.host, first.endedMs),
+      (reign) =>
+        reign.first.endedMs <= endedMs &&
+        !isUnattended(evidence, reign.host, Math.min(reign.last.endedMs, endedMs)),
     )?.host === host;
   const rightful = evidence.history.writes.findLast(isRightful) ?? last;
   const { datasets, timeline } = evidence;

@@ -53,7 +53,9 @@ function hasCause(evidence: Evidence, { host, first }: Reign, refusedMs: number)
     (next) => next.host !== host && Math.abs(next.first.endedMs - refusedMs) <= LIMITS.reactionMs,
   );
   // A primary whose agent stays away for longer than a restart takes may be switched over while that is still safe.
-  if (isSucceeded && ticks(recently).every((atMs) => !timeline.runs(host, "agent", atMs))) return true;
+  const noticed = { fromMs: recently.fromMs - LIMITS.reactionMs, untilMs: refusedMs };
+  const absences = periodsOf(noticed, (atMs) => !timeline.runs(host, "agent", atMs));
+  if (isSucceeded && absences.some((each) => lengthOf(each) >= LIMITS.aftermathMs - TICK_MS)) return true;
   const around = {
     fromMs: recently.fromMs - SETTINGS.downAfterMs,
     untilMs: refusedMs + SETTINGS.downAfterMs,
