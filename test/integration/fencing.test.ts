@@ -9,7 +9,9 @@ import type { TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { Redis } from "ioredis";
 
-import { atEnd } from "../support/at-end.js";
+import { systemClock } from "../../common/async/clock.js";
+import { LocalRedis } from "../../modules/redis/fencing/local-redis.js";
+import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { CoordinatorTier } from "../support/coordinator-tier.js";
 import { longTest } from "../support/effort.js";
@@ -102,6 +104,34 @@ for (const isAgentRunning of [true, false])
         );
     },
   );
+
+for (const program of ["redis-server", "valkey-server"] as const)
+  longTest(`an agent tells a promoted ${program} from one that has restarted as a primary`, async (t) => {
+    const dir = await temporaryFolder(t);
+    const wasPromoted = async ({ addr }: RedisServer): Promise<boolean> => {
+      const memory = { read: () => ({ runId: "" }), update: () => undefined };
+      const local = new LocalRedis({ addr, checks: [], clock: systemClock, memory, onLoss: () => undefined });
+      return local.wasPromoted(await local.status()).finally(() => local.close());
+    };
+    const first = await startRedis({ program, dir, config: { replicaof: "127.0.0.1 0" } });
+    atEnd(t, () => first.stop());
+    await client(t, first).replicaof("NO", "ONE");
+    assert.equal(await wasPromoted(first), true);
+
+    // The first sync erases the previous replication ID.
+    const replica = await startRedis({ program, config: { replicaof: `127.0.0.1 ${first.port}` } });
+    atEnd(t, () => replica.stop());
+    await client(t, first).set("before", "1");
+    await until(async () => (await valueOf(client(t, replica), "before")) === "1", "the replica has synced");
+    assert.equal(await wasPromoted(first), true);
+
+    await client(t, first).save();
+    await first.stop();
+    const second = await startRedis({ program, dir, waitFor: "ready" });
+    atEnd(t, () => second.stop());
+    // The agent's test of its rights is a REPLICAOF too.
+    assert.deepEqual([await wasPromoted(second), await wasPromoted(second)], [false, false]);
+  });
 
 longTest(
   "a primary accepts writes through an agent restart, and without coordinators while all replicas replicate from it; other nodes are fenced",

@@ -70,6 +70,7 @@ function start(
         return aStatus(world.status);
       },
       namedLeases: async () => [],
+      wasPromoted: async () => false,
       fence: async () => {
         world.fences++;
         world.status = { ...world.status, role: "fenced" };

@@ -259,11 +259,13 @@ export class FencerRunner {
     const { redis, clock, memory, upstream } = this.#options;
     const sentMs = clock.monotonicMs();
     const status = await redis.status(isRoutine);
+    const isNew = !["", status.runId].includes(this.#state.knownRunId);
+    const wasPromoted = isNew && (await redis.wasPromoted(status));
     if (this.#isClosed) return;
     if (this.#state.phase.kind !== "fencing") this.#isUnable = false;
     const source = memory.read().upstream;
     const knownSource = source?.detachedRunId === undefined ? source?.addr : undefined;
-    this.handle({ kind: "status", status, sentMs, knownSource });
+    this.handle({ kind: "status", status, sentMs, knownSource, wasPromoted });
     if (status.runId === this.#state.knownRunId) upstream.follow(status);
     await redis.reconcileReadOnly(status, REPORTED[this.#state.phase.kind] === "fenced");
   }

@@ -9,7 +9,7 @@ import type { DriverOptions } from "../client/driver.js";
 import { readRenewals } from "../client/lease-names.js";
 import type { NamedLease, SeenRenewals } from "../client/lease-names.js";
 import { TAKEOVER_CLIENTS_MAX } from "../client/takeover.js";
-import { numberOf } from "../../../common/redis/info-text.js";
+import { commandCounts, numberOf } from "../../../common/redis/info-text.js";
 import type { InfoFields } from "../../../common/redis/info-text.js";
 import { findRedisProcess, guessRedisProcess } from "../../../common/redis/find-process.js";
 import type { RedisProcess } from "../../../common/redis/process-activity.js";
@@ -158,6 +158,15 @@ export class LocalRedis {
     const { seen, leases } = readRenewals(this.#renewals, list, askedMs);
     this.#renewals = seen;
     return leases;
+  }
+
+  /** Whether a command has made the process a primary. Redis before 6.2 does not count failed commands. Never rejects. */
+  async wasPromoted({ role, previous, hasBacklog, errorReplies }: ServerStatus): Promise<boolean> {
+    if (role !== "primary" || (previous === null && !hasBacklog) || errorReplies === null) return false;
+    const stats = await this.#driver.commandStats().catch(() => new Map<string, string>());
+    return ["replicaof", "slaveof"]
+      .map((command) => commandCounts(stats, command))
+      .some(({ calls, failed }) => calls > failed);
   }
 
   async fence(hasRestarted: boolean): Promise<void> {

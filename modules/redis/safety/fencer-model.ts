@@ -58,6 +58,8 @@ export type FencerEvent =
       readonly sentMs: number;
       /** The address that the server replicated from when it was last seen. */
       readonly knownSource: string | undefined;
+      /** The process is new to the agent, and has become a primary by a command. */
+      readonly wasPromoted?: boolean;
     }
   /** `askedMs` is the time of the request. Null if there was none: a grant then only announces a promotion. */
   | { readonly kind: "granted"; readonly askedMs: number | null; readonly terms: LeaseTerms }

@@ -188,10 +188,11 @@ function onStatus(previous: FencerState, event: EventOf<"status">, nowMs: number
     return { state };
   if (status.role !== "primary") return onNotPrimary(state, event, hasRestarted);
   if (phase.kind === "fencing" && phase.isInFlight) return { state };
-  if (hasRestarted) return fence(state, "restarted");
-  if (phase.kind === "fencing") return fence(state, phase.reason);
   const known = { ...state, knownRunId: status.runId };
   const primary: FencerState = { ...known, phase: { kind: "primary", stall: null } };
+  if (hasRestarted)
+    return event.wasPromoted === true ? onPromoted(primary, nowMs) : fence(state, "restarted");
+  if (phase.kind === "fencing") return fence(state, phase.reason);
   if (before.status !== null && phase.kind !== "resuming" && (phase.kind !== "primary" || hasPeriodEnded))
     return onPromoted(primary, nowMs);
   if (decision.kind === "refused") return fence(known, "replaced");

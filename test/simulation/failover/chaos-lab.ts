@@ -306,7 +306,7 @@ class SimulatedLab implements Lab {
 
   async resetStats(host: Host): Promise<void> {
     const redis = this.#redis(host);
-    redis.process.run(() => Object.assign(redis.stats, { commands: 1, protocolErrors: 0 }));
+    redis.process.run(() => Object.assign(redis.stats, { commands: 1, protocolErrors: 0, roleCommands: 0 }));
   }
 
   async switchOver(to: Host): Promise<void> {

@@ -21,8 +21,8 @@ export const MUTANTS: readonly Mutant[] = [
   [
     "a restarted server is not fenced",
     `${SAFETY}/fencer.ts`,
-    'if (hasRestarted) return fence(state, "restarted");',
-    "",
+    "if (hasRestarted)\n    return event.wasPromoted",
+    "if (false)\n    return event.wasPromoted",
   ],
   [
     "a restarted server finishes a full sync",

@@ -106,7 +106,7 @@ function change(
       redis.disk.configuredPrimary = redis.primary;
       return "OK";
     case "CONFIG RESETSTAT":
-      Object.assign(redis.stats, { commands: 1, protocolErrors: 0 });
+      Object.assign(redis.stats, { commands: 1, protocolErrors: 0, roleCommands: 0 });
       return "OK";
     case "CONFIG SET":
       redis.config.set(second, third);
@@ -120,6 +120,7 @@ function replicaOf(redis: CommandTarget, session: ClientSession, host: string, p
   const isNoOne = `${host} ${port}`.toUpperCase() === "NO ONE";
   if (!isNoOne && !(/^\d+$/.test(port) && Number(port) <= 65_535))
     return new ReplyError("ERR Invalid master port");
+  redis.stats.roleCommands++;
   const target = isNoOne ? null : `${host}:${port}`;
   if (target === redis.primary) return isNoOne ? "OK" : "OK Already connected to specified master";
   redis.changeRole(target, session);

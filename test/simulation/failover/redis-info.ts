@@ -10,7 +10,7 @@ export interface InfoSource extends ReplicationHost {
   readonly goodReplicas: number;
   readonly runId: string;
   readonly startedMs: number;
-  readonly stats: { commands: number; protocolErrors: number };
+  readonly stats: { commands: number; protocolErrors: number; roleCommands: number };
   readonly hasErrorStats: boolean;
   readonly isShuttingDown: boolean;
   readonly config: ReadonlyMap<string, string>;
@@ -49,6 +49,8 @@ const SECTION_LIST = Object.entries(SECTIONS);
 
 /** @param sections Lower-case section names. Empty means all sections. */
 export function infoReply(redis: InfoSource, sections: readonly string[]): string {
+  if (sections.includes("commandstats"))
+    return `# Commandstats\r\ncmdstat_replicaof:calls=${redis.stats.roleCommands},failed_calls=0\r\n`;
   const isAll = sections.length === 0 || sections.some((name) => /^(default|all|everything)$/.test(name));
   let reply = "";
   for (const [name, fields] of SECTION_LIST)

@@ -80,7 +80,7 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   exitedMs = 0;
   /** When a stranger last closed all connections, which discards a fence that waits in one. */
   strangerKillMs = 0;
-  stats = { commands: 0, protocolErrors: 0 };
+  stats = { commands: 0, protocolErrors: 0, roleCommands: 0 };
   #pausedSinceMs = 0;
   /** How often clients were paused for long or disconnected, or lost their primary. */
   interruptions = 0;
@@ -192,7 +192,7 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
     if (isWiped) this.disk.wipe();
     const { entries, position } = this.disk.load();
     this.run++;
-    this.stats = { commands: 0, protocolErrors: 0 };
+    this.stats = { commands: 0, protocolErrors: 0, roleCommands: 0 };
     this.runId = this.newId();
     this.process = new SimulatedProcess(this.network.clock, this.host);
     this.replication = new SimulatedReplication(this, isFenced ? DETACHED : this.disk.configuredPrimary);
