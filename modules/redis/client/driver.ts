@@ -198,6 +198,13 @@ export class RedisDriver {
     );
   }
 
+  /** Resolves on any reply, also an error. */
+  async ping(): Promise<void> {
+    await this.#send("PING").catch((thrown: unknown) => {
+      if (replyErrorOf(thrown) === "") throw thrown;
+    });
+  }
+
   async promote(): Promise<void> {
     await this.#changeRole("NO", "ONE");
   }

@@ -33,6 +33,8 @@ async function server(
       abort: () => undefined,
       send: async (name, args) => {
         if (name === "INFO") return info();
+        if (name === "PING")
+          return name in errors ? Promise.reject(new Error(errors[name]?.message)) : "PONG";
         sent.push([addr, name, ...args].join(" "));
         const error = errors[`${name} ${args[0]}`];
         if (error !== undefined) throw error;
@@ -63,6 +65,16 @@ test("a replica of another server is not promoted, whatever its offset", async (
   await assert.rejects(switchOver(from, to, OPTIONS), /b:1 is not in sync with a:1/);
 
   assert.deepEqual(sent, ["a:1 CLIENT PAUSE 3000 WRITE", "a:1 CLIENT UNPAUSE"]);
+});
+
+test("a primary that has stalled since its last check gets no pause, which would block its writes later", async () => {
+  const sent: string[] = [];
+  const from = await server("a:1", () => PRIMARY, sent, { PING: new Error("no response") });
+  const to = await server("b:1", () => replica("x", 80), sent);
+
+  await assert.rejects(switchOver(from, to, OPTIONS), /Cannot reach a:1/);
+
+  assert.deepEqual(sent, []);
 });
 
 test("the old primary is restored when the promotion is rejected, but not when its outcome is unknown", async () => {

@@ -28,6 +28,8 @@ export async function switchOver(
   { clock, confirm, onDemoted }: SwitchoverOptions,
 ): Promise<number> {
   await from.setMasterAuth(to);
+  // A primary that has stalled since its last check would run the pause later, when nothing lifts it.
+  await from.ping();
   const startedMs = clock.monotonicMs();
   const undo = await stopWrites(from);
   try {
