@@ -115,7 +115,7 @@ function covers(lineage: Lineage | undefined, own: ServerStatus, other: ServerSt
   if (position === null) return false;
   // Writes beyond the end of a recorded period were never confirmed. Those of an unrecorded one may have been.
   const hasUnrecordedWrites =
-    hasUnrecordedPromotion(lineage?.history ?? [], other) && other.offset > position;
+    hasUnrecordedPromotion(lineage?.history ?? [], other) && other.offset > (other.previous?.endOffset ?? 0);
   return !hasUnrecordedWrites && position <= (positionIn(lineage, own) ?? -1);
 }
 

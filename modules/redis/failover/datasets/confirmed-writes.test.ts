@@ -179,6 +179,22 @@ test("a restarted replica is no witness until the primary is back to be compared
   );
 });
 
+test("the diverged writes of a former primary prevent no proof, unless it has accepted more after an unfenced restart", () => {
+  const history = [
+    { id: "id", endOffset: null },
+    { id: "old", endOffset: 500 },
+  ];
+  const withOffset = (offset: number): string => {
+    const previous = { id: "old", endOffset: 700 };
+    const former = fenced("c:1", { ...fromRdb(offset), replicationId: "restart", previous });
+    const servers = [fenced("a:1", fromRdb(950)), fenced("b:1", fromRdb(950)), former];
+    return outcome(servers, { evidence: { ...viewOf(servers).evidence, history } });
+  };
+
+  assert.match(withOffset(700), /^promote a:1/);
+  assert.match(withOffset(750), /waits for an operator/);
+});
+
 test("a fenced primary that never restarted resumes without any replica", () => {
   assert.match(outcome([fenced("a:1"), silent("b:1"), silent("c:1")]), /^promote a:1: complete/);
 });
