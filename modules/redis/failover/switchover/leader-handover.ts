@@ -5,13 +5,15 @@ import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import type { ReplicatedLog } from "../../../../coordinator/log/replicated-log.js";
 import { askCoordinators } from "../../readiness/coordinator-checks.js";
 import type { CoordinatorProber } from "../../readiness/coordinator-checks.js";
-import { hasFreshReport, isServing } from "../plan/primary-health.js";
+import { hasFreshReport, hasRestarted, isServing } from "../plan/primary-health.js";
+import { isLive } from "../view.js";
 import type { ClusterView, ServerView } from "../view.js";
 
 /** Quick surveys per server and minute while a cluster has no primary. A successor may be down, or may fail soon afterwards. */
 const URGENT_MAX = 3;
 
 type Survey = { readonly addr: string; readonly atMs: number; readonly isUrgent: boolean };
+type Reach = { readonly id: string; readonly reached: readonly string[] };
 
 /** Outlives a term as the leader, so that two coordinators that each miss a server do not take turns without pause. */
 export class LeaderHandover {
@@ -49,15 +51,16 @@ export class LeaderHandover {
     this.#surveys = this.#surveys.filter(({ atMs }) => nowMs - atMs < TIMING.calmMs);
     const unseen = servers.filter((server) => mayWorkElsewhere(view, server));
     // The next step may be a promotion that passes over the data of a server that is known to work.
+    const hasAllWrites = isLive(primary) && !hasRestarted(view, primary.status);
     const awaited = unseen.filter(
       (each) =>
-        isUrgent && hasFreshReport(view, each) && (each !== primary || each.agent?.state !== "leading"),
+        !hasAllWrites && hasFreshReport(view, each) && (each !== primary || each.agent?.state !== "leading"),
     );
     const isAwaited = awaited.length > 0;
     const due = (isAwaited ? awaited : unseen).find((each) => this.#isDue(each, nowMs, isUrgent));
     // Otherwise the clusters take turns, because a lost host affects many of them.
     if (due !== undefined && (isAwaited ? !this.#running.has(cluster) : this.#running.size === 0))
-      this.#running.set(cluster, this.#survey(cluster, { addr: due.addr, atMs: nowMs, isUrgent }, signal));
+      this.#running.set(cluster, this.#survey(view, due, isUrgent, signal));
     if (isAwaited) await this.#running.get(cluster);
     const { addr, atMs = 0, id: to } = this.#successor ?? {};
     if (to === undefined || nowMs - atMs > 3 * TIMING.commandMs || unseen.every((each) => each.addr !== addr))
@@ -88,14 +91,17 @@ export class LeaderHandover {
     );
   }
 
-  /**
-   * Looks for a coordinator that reaches the server. This one tries again too, because the link may only be flapping.
-   * While a primary works, the successor must reach more servers.
-   */
-  async #survey(cluster: string, survey: Survey, signal: AbortSignal): Promise<void> {
+  /** Looks for a coordinator that reaches the server. This one tries again too, because the link may only be flapping. */
+  async #survey(
+    view: ClusterView,
+    server: ServerView,
+    isUrgent: boolean,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const survey = { addr: server.addr, atMs: view.nowMs, isUrgent };
     this.#surveys = [...this.#surveys, survey];
     const ownId = this.#coordinators.members()[0]?.id;
-    const results = (await askCoordinators(this.#coordinators, cluster, signal))
+    const results = (await askCoordinators(this.#coordinators, view.name, signal))
       .map(({ id, servers }) => ({
         id,
         reached: servers.flatMap(({ addr, failure }) => (failure === "" ? addr : [])),
@@ -107,11 +113,26 @@ export class LeaderHandover {
       )
       .toSorted((left, right) => right.reached.length - left.reached.length);
     const own = results.find(({ id }) => id === ownId)?.reached ?? [];
-    const best = results.find(({ reached }) => reached.includes(survey.addr));
-    const needed = own.includes(survey.addr) ? Infinity : own.length + (survey.isUrgent ? 0 : 1);
-    if (best !== undefined && best.reached.length >= needed) this.#successor = { ...survey, id: best.id };
-    this.#running.delete(cluster);
+    const others = results.filter(({ id, reached }) => id !== ownId && reached.includes(server.addr));
+    if (others[0] !== undefined && isWorthwhile(view, server, { own, others, isUrgent }))
+      this.#successor = { ...survey, id: others[0].id };
+    this.#running.delete(view.name);
   }
+}
+
+/** @param others The coordinators that reach the server, best first. */
+function isWorthwhile(
+  view: ClusterView,
+  server: ServerView,
+  { own, others, isUrgent }: { own: readonly string[]; others: readonly Reach[]; isUrgent: boolean },
+): boolean {
+  const { addr, agent, lastStatus } = server;
+  // A single server needs a leader only to lift its fence. One on its own host would hide a blocked port.
+  if (view.servers.length < 2)
+    return lastStatus?.role === "fenced" || (others.length > 1 && !own.includes(addr));
+  // Unless the cluster or this server waits for a role, the successor must reach more servers.
+  const gain = isUrgent || (hasFreshReport(view, server) && agent?.state === "fenced") ? 0 : 1;
+  return !own.includes(addr) && (others[0]?.reached.length ?? 0) >= own.length + gain;
 }
 
 /** If the agent reaches the leader, the hosts are connected, and the fault is the server's. */
