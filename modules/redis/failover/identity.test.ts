@@ -5,7 +5,7 @@ import { identityFailure, identityProblems, withoutDuplicates } from "./identity
 
 test("a server is trusted only if its agent reports it, or if it is known while that agent is away", () => {
   const stopped = anAgent({ runId: "run", state: "unable", endedMs: NOW_MS });
-  const unheard = anAgent({ reportedMs: -Infinity });
+  const unheard = anAgent({ reportedMs: -Infinity, awaitedSinceMs: NOW_MS - 2_000 });
   const stranger = { runId: "other", replicationId: "other", isLinkUp: true };
   for (const [why, agent, status, isTrusted] of [
     ["reported", anAgent({ runId: "other" }), stranger, true],
@@ -27,6 +27,12 @@ test("a server is trusted only if its agent reports it, or if it is known while 
       unheard,
       { runId: "new", role: "fenced", uptimeMs: 2_000 },
       false,
+    ],
+    [
+      "fenced just now, and its agent has not reported since a rename",
+      anAgent({ reportedMs: -Infinity, awaitedSinceMs: NOW_MS - 60_000 }),
+      { runId: "new", role: "fenced", uptimeMs: 2_000 },
+      true,
     ],
     [
       "fenced, and not the agent's server",

@@ -34,7 +34,9 @@ export function identityFailure(
   // Where addresses do not move between pods, a server is not another application's if it waits for a role or has our history.
   const isAway =
     agent.state === "unable" ||
-    (Number.isFinite(agent.reportedMs) && nowMs - agent.reportedMs >= TIMING.absentMs);
+    (agent.awaitedSinceMs === undefined
+      ? nowMs - agent.reportedMs >= TIMING.absentMs
+      : nowMs - agent.awaitedSinceMs >= TIMING.restartMs);
   const hadChance = isAway || status.uptimeMs >= TIMING.restartMs;
   const isWaiting =
     status.role === "fenced" || (!status.isLinkUp && [record?.to, record?.replaced].includes(status.source));
