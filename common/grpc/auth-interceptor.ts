@@ -9,6 +9,7 @@ import { authorise, holderRefusal } from "./authorise.js";
 import { claimedHolder, tokenOf } from "./caller.js";
 import type { TokenAuthenticator, CallTransport } from "./caller.js";
 import type { BufferLimiter } from "./buffer-limiter.js";
+import { watchForReset } from "./connection-reset.js";
 import { daemonRefusal, untriedSocket } from "./sockets/plain-port.js";
 import type { BoundService } from "./service.js";
 import { methodPath } from "./service.js";
@@ -102,6 +103,7 @@ export function authInterceptor(
         callMetadata = metadata;
         // A refused stream also stays open for as long as the client wants, so it is tracked too.
         limiter.watch(metadata, call, isRefused ? "refused" : name);
+        if (method.requestStream) watchForReset(metadata, call);
         if (isRefused) call.sendStatus(grpcStatus(name));
         else next(metadata);
       })

@@ -25,6 +25,7 @@ import { USER_KEY, callerWithoutToken, claimedHolder, tokenOf } from "./caller.j
 import type { TokenAuthenticator, CallTransport } from "./caller.js";
 import { untriedSocket } from "./sockets/plain-port.js";
 import type { BufferLimiter } from "./buffer-limiter.js";
+import { CONNECTION_RESET, wasReset } from "./connection-reset.js";
 import type { CallContext } from "./service.js";
 import { methodPath } from "./service.js";
 import { decodeRequest } from "./codec/decode-request.js";
@@ -166,7 +167,9 @@ function createContext(
   { transport, readToken, socketPath }: ServeOptions,
   controller = new AbortController(),
 ): CallContext {
-  (call as EventEmitter).once("cancelled", () => controller.abort());
+  (call as EventEmitter).once("cancelled", () =>
+    controller.abort(wasReset(call.metadata) ? CONNECTION_RESET : undefined),
+  );
   if (call.cancelled) controller.abort();
   const { signal } = controller;
   const from = unmapped(call.getPeer());

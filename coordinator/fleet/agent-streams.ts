@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { ScheduledNode } from "../../agent/checks/schedule.js";
 import { hasSecrets } from "../../common/config/secrets/masks.js";
 import { ClusterduckError } from "../../common/errors.js";
+import { CONNECTION_RESET } from "../../common/grpc/connection-reset.js";
 import { bindService } from "../../common/grpc/service.js";
 import type { Bundle } from "../../common/model/delivery.js";
 import type { NodeRef } from "../../common/model/node.js";
@@ -192,7 +193,11 @@ export class FleetServer implements Fleet {
     agent.certificate = context.certificate;
     if (relayed !== undefined) relayed.onRepeat = () => this.#onRepeatedHeartbeat(agent, connection);
     const endConnection = () =>
-      connection.end(new ClusterduckError("UNREACHABLE", "the connection was lost"));
+      connection.end(
+        context.signal.reason === CONNECTION_RESET
+          ? CONNECTION_RESET
+          : new ClusterduckError("UNREACHABLE", "the connection was lost"),
+      );
     context.signal.addEventListener("abort", endConnection, { once: true });
     if (context.signal.aborted) endConnection();
     try {
@@ -277,6 +282,7 @@ export class FleetServer implements Fleet {
     agent.connection = null;
     agent.lostCause = error.message;
     agent.hasGoneSilent = error.code === "TIMED_OUT";
+    agent.wasReset = error === CONNECTION_RESET;
     agent.isAnnounced = false;
     if (this.#stopping.signal.aborted) return;
     this.#observers.delete(agent.hello.id);

@@ -29,6 +29,7 @@ export class FleetAgent {
   connection: AgentConnection | null = null;
   lostCause = "";
   hasGoneSilent = false;
+  wasReset = false;
   selfDoubt: ObserverOverload = NOT_OVERLOADED;
   fileTrouble: FileTrouble | null = null;
   proxyHealth: ReadonlyMap<string, ProxyHealth> = new Map();
@@ -91,6 +92,7 @@ export class FleetAgent {
     this.connection = connection;
     this.lostCause = "";
     this.hasGoneSilent = false;
+    this.wasReset = false;
     this.lastMessageAtMs = nowMs;
     this.#unacknowledged = 0;
     this.#hasConnected = true;
@@ -232,6 +234,7 @@ export class FleetAgent {
       isConnected: this.connection !== null,
       lostCause: this.lostCause,
       hasGoneSilent: this.hasGoneSilent,
+      wasReset: this.wasReset,
       lastHeartbeatMs: this.lastMessageAtMs,
       selfDoubt: this.selfDoubt,
       fileTrouble: this.fileTrouble,

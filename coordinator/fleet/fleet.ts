@@ -39,6 +39,8 @@ export type AgentSession = AgentDescription &
     readonly lostCause: string;
     /** The stream timed out instead of closing, so the agent may be partitioned but still running. */
     readonly hasGoneSilent?: boolean;
+    /** The stream was reset: by a firewall, or because the agent was killed with unread data. */
+    readonly wasReset?: boolean;
     /** The time of the agent's last message of any kind, on this coordinator's monotonic clock. */
     readonly lastHeartbeatMs: number;
     /** Whether the agent is overloaded and has extended its check timeouts. */

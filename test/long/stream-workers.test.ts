@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect as connectHttp2 } from "node:http2";
 import type { ClientHttp2Stream } from "node:http2";
-import { connect } from "node:net";
+import { connect, createServer } from "node:net";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
@@ -72,6 +72,34 @@ test("a worker that dies or hangs is replaced, and its agents' observations stil
   assert.equal(identifyProcess(await worker(3)), null);
 });
 
+for (const workers of [0, 1])
+  for (const [end, isReset] of [
+    ["resetAndDestroy", true],
+    ["end", false],
+  ] as const)
+    test(`with ${workers} workers, a connection that is ${isReset ? "reset" : "closed"} is logged as such`, async (t) => {
+      const { member, coordinator, startAgent } = await start(t, workers);
+      const sockets = [];
+      let activeMs = 0;
+      const relay = createServer((agent) => {
+        const upstream = connect(parseAddress(member.grpc));
+        sockets.push(upstream);
+        for (const socket of [agent, upstream]) socket.on("error", () => undefined);
+        agent.pipe(upstream).pipe(agent);
+        for (const socket of [agent, upstream]) socket.on("data", () => (activeMs = performance.now()));
+      }).listen(0, "127.0.0.1");
+      await once(relay, "listening");
+      atEnd(t, () => void relay.close());
+      await startAgent("a1", { coordinators: `127.0.0.1:${relay.address().port}` });
+      // A write that meets the reset first makes the kernel report an ordinary end.
+      await until(() => performance.now() - activeMs > 500, "the connection is idle");
+
+      for (const socket of sockets) socket[end]();
+
+      const { cause } = await logged(coordinator, "agent.lost");
+      assert.equal(/reset/.test(String(cause)), isReset, String(cause));
+    });
+
 test("unchanged heartbeats keep an agent connected, and a worker neither responds for a paused coordinator nor outlives it", async (t) => {
   const { coordinator, startAgent, worker } = await start(t);
   const quiet = await startAgent("quiet");
@@ -137,7 +165,11 @@ for (const workers of [0, 1]) {
 
     await (await startAgent("killed")).kill();
 
-    assert.equal((await logged(coordinator, "agent.lost"))["cause"], "the connection was lost");
+    // The kernel resets the connection if the process had unread data.
+    assert.match(
+      String((await logged(coordinator, "agent.lost"))["cause"]),
+      /^the connection was (lost|reset)$/,
+    );
     (await startAgent("stopped")).signal("SIGTERM");
     assert.equal((await logged(coordinator, "agent.lost", 2))["cause"], "the agent stopped");
   });

@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import { Listeners } from "../../../common/async/listeners.js";
 import { ClusterduckError } from "../../../common/errors.js";
+import { CONNECTION_RESET } from "../../../common/grpc/connection-reset.js";
 import type { RawCall } from "../../../common/grpc/serve-call.js";
 import { createRelayServer } from "../../../common/grpc/server.js";
 import type { RelayServer } from "../../../common/grpc/server.js";
@@ -139,7 +140,7 @@ export class StreamRelay {
     this.#calls.set(id, { filter, ...call });
     this.#batcher.add(["call", id, context]);
     const onAborted = (): void => {
-      if (this.#calls.delete(id)) this.#batcher.add(["gone", id]);
+      if (this.#calls.delete(id)) this.#batcher.add(["gone", id, signal.reason === CONNECTION_RESET]);
     };
     call.stream.on("data", (bytes: Uint8Array) => {
       if (bytes.length > WINDOW_BYTES && this.#unsentBytes > UNSENT_BYTES_MAX) {

@@ -1,6 +1,7 @@
 import { ClusterduckError } from "../../../common/errors.js";
 import { encodeResponse } from "../../../common/grpc/codec/encode-response.js";
 import { decodeRequest } from "../../../common/grpc/codec/decode-request.js";
+import { CONNECTION_RESET } from "../../../common/grpc/connection-reset.js";
 import { errorForCaller } from "../../../common/grpc/serve-call.js";
 import type { CallContext } from "../../../common/grpc/service.js";
 import type { Logger } from "../../../common/logging/logger.js";
@@ -75,8 +76,8 @@ export class RelayedCall {
     this.abort();
   }
 
-  abort(): void {
-    this.#aborted.abort();
+  abort(wasReset = false): void {
+    this.#aborted.abort(wasReset ? CONNECTION_RESET : undefined);
     this.end();
     this.#wakeWriter();
   }

@@ -111,7 +111,7 @@ export class StreamWorker {
         return this.#calls.get(ipc[1])?.[ipc[0]]();
       case "gone":
         // Lets the handler first read the messages that arrived in the same batch.
-        return void setImmediate(() => this.#calls.get(ipc[1])?.abort());
+        return void setImmediate(() => this.#calls.get(ipc[1])?.abort(ipc[2]));
       case "call": {
         const [, id, context] = ipc;
         const call = new RelayedCall(id, this.#batcher);

@@ -45,7 +45,7 @@ export type FromWorker =
   | readonly ["beats", calls: readonly number[]]
   /** The agent has finished sending. */
   | readonly ["end", call: number]
-  | readonly ["gone", call: number]
+  | readonly ["gone", call: number, wasReset: boolean]
   | readonly ["log", LogLevel, event: string, LogFields]
   | readonly ["pong"];
 

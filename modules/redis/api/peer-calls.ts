@@ -54,7 +54,13 @@ export function coordinatorProber({
   return {
     members: () => [
       { id: ownId, state: "answers" },
-      ...(peers() === null ? [] : watch.members().filter(({ isSelf }) => !isSelf)),
+      ...(peers() === null ? [] : watch.members())
+        .filter(({ isSelf }) => !isSelf)
+        .map(({ id, state }) => ({
+          id,
+          state,
+          networkIdentity: replica.state.members.get(id)?.networkIdentity,
+        })),
     ],
     probe: (id, cluster, signal) => {
       const other = id === ownId ? undefined : peers()?.to(id);

@@ -200,7 +200,9 @@ export class ClusterObserver {
     const committed = record.replication?.terms;
     const setsTerms =
       plansFailover(mode) && allows(state, "leaseTerms") && primary !== undefined && isServing(view, primary);
-    const terms = setsTerms && !keepsTerms ? nextTerms(view, state.term) : committed;
+    // Replicas that stop together with the primary must be able to replace it when they return.
+    const isStopping = primary?.status?.isShuttingDown === true;
+    const terms = setsTerms && !keepsTerms && !isStopping ? nextTerms(view, state.term) : committed;
     const isWorthwhile = this.#tracker?.isWorthCommitting(record.replication, nowMs) === true;
     if (!isWorthwhile && !isNewlyConfirmed && terms === committed) return null;
     return terms === undefined ? evidence : { ...evidence, terms };
@@ -329,23 +331,35 @@ export class ClusterObserver {
 
   /**
    * A silent agent may be partitioned, and would then fence its server. It is absent instead, until its next report, if
-   * the server kept responding for long without it. An earlier leader has committed that finding for the primary.
+   * the server kept responding for long without it, or beyond a reset of its stream. An earlier leader has committed that finding for the primary.
    */
   #judgeAgent(addr: string, server: TrackedServer): ReturnType<Leases["agentOf"]> {
-    const { cluster, replica, clock } = this.#options;
+    const { cluster, replica, clock, coordinators } = this.#options;
     const agent = this.#agentOf(addr);
     if (agent === null || agent.endedMs !== null) return agent;
-    const { probedMs, respondingMs } = server.probe.result;
+    const { status, probedMs, respondingMs } = server.probe.result;
     const patienceMs = Number.isFinite(agent.reportedMs) ? TIMING.absentMs : TIMING.restartMs;
     const isPrimary = addr === primaryRecord(replica.state, cluster)?.to;
     const foundAgoMs =
       clock.wallMs() - ((isPrimary ? this.#tracker?.evidence?.agentAbsentAtMs : undefined) ?? -Infinity);
+    const { resetMs = null } = agent;
+    const wasKilled =
+      resetMs !== null &&
+      status !== null &&
+      probedMs > resetMs &&
+      probedMs - respondingMs - resetMs < TIMING.absentMs;
     if (
+      wasKilled ||
       Math.min(respondingMs, probedMs - agent.reportedMs) >= patienceMs ||
       clock.monotonicMs() - foundAgoMs > agent.reportedMs
     )
       server.absentReportMs = agent.reportedMs;
-    return server.absentReportMs === agent.reportedMs ? { ...agent, state: "unable" } : agent;
+    if (server.absentReportMs !== agent.reportedMs) return agent;
+    const host = replica.state.agents.get(agent.agentId ?? "")?.networkIdentity ?? null;
+    const isHostFailing = coordinators
+      .members()
+      .some(({ state, networkIdentity }) => state === "missing" && networkIdentity === host);
+    return { ...agent, state: "unable", endedMs: resetMs, isHostFailing };
   }
 
   /** Null for a node that agents are not told to fence, because any report on it is outdated. */

@@ -122,8 +122,14 @@ export type AgentView = FencingReport & {
   readonly reportedMs: number;
   /** When this coordinator started, if the agent has not reported since. */
   readonly awaitedSinceMs?: number;
-  /** When the stream of a working agent was closed. Null if it is open, or only timed out. */
+  /** When the stream of a working agent was closed. Null if it is open, timed out or was reset. */
   readonly endedMs: number | null;
+  /** When that stream was reset. The agent counts as partitioned, unless its server has kept responding. */
+  readonly resetMs?: number | null;
+  /** The agent is absent, and so is a coordinator on its host. */
+  readonly isHostFailing?: boolean;
+  /** When the agent last returned from an absence. */
+  readonly returnedMs?: number | undefined;
   /** When the agent sent its last report, which is long before `reportedMs` if this coordinator was stalled. */
   readonly sentMs?: number;
   /** The process before `runId`, if the same agent process saw both. The host has then not lost power in between. */

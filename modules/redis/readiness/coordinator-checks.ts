@@ -9,7 +9,9 @@ import type { CheckFinding, ReadinessItem } from "./item.js";
 
 export interface CoordinatorProber {
   /** All coordinators, this one first. */
-  members(): readonly Pick<MemberHealth, "id" | "state">[];
+  members(): readonly (Pick<MemberHealth, "id" | "state"> & {
+    readonly networkIdentity?: string | undefined;
+  })[];
   probe(id: string, cluster: string, signal: AbortSignal): Promise<HostProbe>;
 }
 

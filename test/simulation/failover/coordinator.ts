@@ -29,6 +29,8 @@ type Stream = {
   readonly down: Pipe;
   /** Excludes the time for which the coordinator was stalled. */
   silentMs: number;
+  /** When the agent last sent a request, on its own clock. */
+  askedMs: number;
 };
 
 type Session = { -readonly [Key in keyof AgentSessionInfo]: AgentSessionInfo[Key] } & { lostAtMs: number };
@@ -48,6 +50,8 @@ const CHECK_INTERVAL_MS = 200;
 const SILENT_MS = 1_500;
 /** The heartbeat timeout of real agent streams. */
 const STREAM_LOST_MS = 3_000;
+/** A killed process keeps its sockets for this long, while the kernel frees its memory. */
+const EXIT_MS = 30;
 const RELAY_TIMEOUT_MS = 2_000;
 
 /** Runs the real failover code of one coordinator, with simplified health checks. It can be killed and restarted. */
@@ -130,6 +134,7 @@ export class SimulatedCoordinator {
     const known = this.#streams.get(agent.id);
     const stream = known?.agent === agent.process ? known : this.#connect(agent);
     const receiver = this.member.process;
+    if (stream !== undefined) stream.askedMs = agent.process.monotonicMs();
     stream?.up.send(() =>
       receiver.run(() => {
         if (this.#streams.get(agent.id) !== stream) return;
@@ -173,16 +178,20 @@ export class SimulatedCoordinator {
     const { process } = member;
     const { host } = agent;
     if (!this.#reaches(host) || !process.isRunning) return undefined;
-    const onClosed = (): void => process.run(() => this.#onLost(id, stream, false));
+    const onEnded = (wasReset: boolean): void => process.run(() => this.#onLost(id, stream, { wasReset }));
     const { up, down } = connectTcp(network, {
       client: host,
       server: member.id,
       port: "coordinator",
       onClientReset: () => undefined,
-      onServerReset: onClosed,
+      onServerReset: () => onEnded(true),
     });
-    const stream: Stream = { agent, up, down, silentMs: 0 };
-    agent.onExit.add(() => up.send(onClosed));
+    const stream: Stream = { agent, up, down, silentMs: 0, askedMs: -Infinity };
+    // The kernel resets the connection of a process that exits with unread data.
+    agent.onExit.add((wasStalled) => {
+      const hasUnreadData = wasStalled || agent.monotonicMs() - stream.askedMs < EXIT_MS;
+      up.send(() => onEnded(hasUnreadData));
+    });
     this.#streams.set(id, stream);
     this.#sessions.set(id, {
       id,
@@ -228,13 +237,13 @@ export class SimulatedCoordinator {
   #checkStreams(): void {
     for (const [id, stream] of this.#streams) {
       stream.silentMs += CHECK_INTERVAL_MS;
-      if (stream.silentMs > STREAM_LOST_MS) this.#onLost(id, stream, true);
+      if (stream.silentMs > STREAM_LOST_MS) this.#onLost(id, stream, { hasGoneSilent: true });
       // A heartbeat matters only if a firewall or a rebooted host may answer it with a reset.
       else if (stream.agent.isDead || !this.#reaches(stream.agent.host)) stream.down.send(() => undefined);
     }
   }
 
-  #onLost(id: string, stream: Stream, hasGoneSilent: boolean): void {
+  #onLost(id: string, stream: Stream, { hasGoneSilent = false, wasReset = false }): void {
     if (this.#streams.get(id) !== stream) return;
     stream.up.close();
     stream.down.close();
@@ -242,8 +251,13 @@ export class SimulatedCoordinator {
     // An agent that loses a stream applies an equal assignment again.
     this.#options.agents.find((agent) => agent.id === id)?.assign();
     const lostAtMs = this.member.process.monotonicMs();
-    Object.assign(this.#sessions.get(id) as Session, { isConnected: false, hasGoneSilent, lostAtMs });
-    for (const { onLost } of this.#listeners) onLost?.({ id, hasGoneSilent } as AgentSession, "");
+    Object.assign(this.#sessions.get(id) as Session, {
+      isConnected: false,
+      hasGoneSilent,
+      wasReset,
+      lostAtMs,
+    });
+    for (const { onLost } of this.#listeners) onLost?.({ id, hasGoneSilent, wasReset } as AgentSession, "");
   }
 
   #recordAgents(): void {

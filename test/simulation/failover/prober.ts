@@ -1,7 +1,9 @@
+import { MISSING_AFTER_MS } from "../../../coordinator/members/health/tier-health.js";
 import type { CoordinatorProber } from "../../../modules/redis/readiness/coordinator-checks.js";
 import type { FailoverNetwork } from "./network.js";
 import type { SimulatedProcess } from "./process.js";
 import type { SimulatedRedis } from "./redis.js";
+import type { MemberModel } from "./tier-model.js";
 
 const TIMEOUT_MS = 2_000;
 
@@ -9,7 +11,7 @@ type Options = {
   readonly network: FailoverNetwork;
   readonly servers: ReadonlyMap<string, SimulatedRedis>;
   readonly member: { readonly memberIds: readonly string[] };
-  readonly coordinatorOf: (id: string) => { readonly member: { readonly process: SimulatedProcess } };
+  readonly coordinatorOf: (id: string) => { readonly member: Pick<MemberModel, "process" | "lastContactMs"> };
 };
 
 /** Lets each coordinator try to connect to the servers. A failed attempt takes as long as a real timeout. */
@@ -18,11 +20,13 @@ export function simulatedProber(
   caller: SimulatedProcess,
 ): CoordinatorProber {
   const isCaller = (id: string): boolean => coordinatorOf(id).member.process.host === caller.host;
+  const isMissing = (id: string): boolean =>
+    !isCaller(id) && network.clock.monotonicMs() - coordinatorOf(id).member.lastContactMs >= MISSING_AFTER_MS;
   return {
     members: () =>
       member.memberIds
         .toSorted((left, right) => Number(isCaller(right)) - Number(isCaller(left)))
-        .map((id) => ({ id, state: "answers" })),
+        .map((id) => ({ id, state: isMissing(id) ? "missing" : "answers", networkIdentity: id })),
     probe: async (id) => {
       const { process } = coordinatorOf(id).member;
       const reaches = (redis: SimulatedRedis): boolean =>

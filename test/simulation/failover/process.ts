@@ -14,7 +14,7 @@ export class SimulatedProcess implements Clock {
   #isBusy = false;
   #frozenAs: "stopped" | "stuck" = "stopped";
   /** What the kernel does when the process exits. */
-  readonly onExit = new Set<() => void>();
+  readonly onExit = new Set<(wasStalled: boolean) => void>();
   /** When it last started or woke, on the world's clock. */
   runningSinceMs: number;
   #queued: (() => void)[] = [];
@@ -79,9 +79,10 @@ export class SimulatedProcess implements Clock {
   }
 
   kill(): void {
+    const wasStalled = this.#queued.length > 0;
     this.#state = "dead";
     this.#queued = [];
-    for (const task of this.onExit) task();
+    for (const task of this.onExit) task(wasStalled);
     this.onExit.clear();
   }
 

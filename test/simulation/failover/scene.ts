@@ -63,10 +63,11 @@ export async function runUntilHealthy(world: FailoverWorld, when: string): Promi
   } while (world.unhealthyReason !== "");
 }
 
-/** A firewall resets all connections of the host. Redis and its agent then die behind it, so nothing shows the exit. */
+/** The agent is killed as a firewall resets the connections of Redis. Redis then dies behind it, so nothing shows the exit. */
 export function vanish(world: FailoverWorld, redis: SimulatedRedis): EndFault {
   let revive = world.clock.after(1_000, () => (revive = killPod(world, redis)));
-  return together(raiseFirewall(world, redis, "all"), () => revive());
+  world.agentOf(redis).kill();
+  return together(raiseFirewall(world, redis, "redis"), () => revive());
 }
 
 /** Partitions the server's host from the coordinators, but not from the other servers. */

@@ -10,7 +10,7 @@ import { fencingAgentOf, knownAgentOf } from "../../../../coordinator/state/agen
 import { primaryRecord } from "../../../../coordinator/state/failover/primary.js";
 import type { AgentView } from "../view.js";
 
-export type AgentReport = Omit<AgentView, "zone" | "leaseUntilMs"> & {
+export type AgentReport = Omit<AgentView, "zone" | "leaseUntilMs" | "isHostFailing"> & {
   readonly agentId: string;
   /** When the agent sent the report, by its own clock. */
   readonly askedAtMs?: number;
@@ -116,6 +116,7 @@ export class AgentReports {
       : undefined;
     // Requests may still arrive directly although the responses do not.
     const relayedBy = origin.relayedBy ?? (origin.needsRelay === true ? before?.relayedBy : undefined);
+    const wasAbsent = before?.endedMs !== null || reportedMs - before.reportedMs >= TIMING.absentMs;
     // Every field is named, because spreads would be the largest cost of a report.
     this.#reports.set(key, {
       state: report.state,
@@ -136,9 +137,10 @@ export class AgentReports {
       reportedMs,
       sentMs,
       endedMs: null,
+      returnedMs: wasAbsent ? reportedMs : before.returnedMs,
       respondedMs,
       writableMs,
-    } satisfies Record<keyof Omit<AgentReport, "awaitedSinceMs">, unknown>);
+    } satisfies Record<keyof Omit<AgentReport, "awaitedSinceMs" | "resetMs">, unknown>);
     if (this.#reports.size >= this.#pruneThreshold) this.#pruneRemovedNodes();
     return (
       report.state !== before?.state ||
@@ -150,12 +152,15 @@ export class AgentReports {
     );
   }
 
-  /** The agent's stream was closed, not timed out, so the agent has probably exited. Returns its servers' clusters. */
-  onEnded(agentId: string): readonly string[] {
+  /** The agent's stream has ended without a timeout. Unless it was reset, the agent has probably exited. Returns its servers' clusters. */
+  onEnded(agentId: string, wasReset: boolean): readonly string[] {
     const reports = [...this.#reports].filter(([, report]) => report.agentId === agentId);
     for (const [key, report] of reports) {
       const endedMs = report.state === "unable" ? null : this.#clock.monotonicMs();
-      this.#reports.set(key, { ...report, state: "unable", endedMs });
+      this.#reports.set(key, {
+        ...report,
+        ...(wasReset ? { resetMs: endedMs } : { state: "unable", endedMs }),
+      });
     }
     return reports.flatMap(([key]) => this.#replica.state.nodes.get(key)?.cluster ?? []);
   }

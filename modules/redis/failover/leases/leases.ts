@@ -77,9 +77,9 @@ export class Leases {
       fleet.listen({
         onLeaseRequest: (agentId, request) =>
           void this.respond(agentId, request).then((response) => response && fleet.lease(agentId, response)),
-        onLost: ({ id, hasGoneSilent }) => {
+        onLost: ({ id, hasGoneSilent, wasReset = false }) => {
           if (hasGoneSilent !== true)
-            for (const cluster of this.#reports.onEnded(id)) options.onChange(cluster);
+            for (const cluster of this.#reports.onEnded(id, wasReset)) options.onChange(cluster);
         },
       }),
     ];

@@ -41,14 +41,18 @@ function reliefOf(view: ClusterView, primary: LiveServer): Relief | null {
   if (view.nowMs >= handoverDueMs(view, primary))
     return {
       reason: `${addr} has lost its agent, so it could not be replaced if its host failed too`,
-      accepts: (replica) => isSound(replica) && isFenceable(replica.server),
+      // Agents that were absent for the same reason return at about the same time.
+      accepts: (replica) =>
+        isSound(replica) &&
+        isFenceable(replica.server) &&
+        view.nowMs - (replica.server.agent?.returnedMs ?? -Infinity) >= TIMING.absentMs,
     };
   return null;
 }
 
 /**
  * When a primary without an agent hands over. Infinity while it has one. An agent that has exited may be restarting,
- * but its host may also be shutting down. One that hangs may be only overloaded, and gets longer.
+ * but its host may also be shutting down. One that hangs gets longer, unless the coordinator on its host is missing too.
  */
 export function handoverDueMs(view: ClusterView, primary: LiveServer): number {
   const { agent, watchedMs } = primary;
@@ -56,5 +60,6 @@ export function handoverDueMs(view: ClusterView, primary: LiveServer): number {
   // Operators keep `down_after` 2 s above the longest pause that they expect.
   const pauseMs = Math.max(TIMING.absentMs, view.policy.downAfterMs - 2 * TIMING.secondMs);
   if (agent.endedMs !== null) return agent.endedMs + pauseMs;
+  if (agent.isHostFailing === true) return agent.reportedMs + pauseMs + TIMING.freshMs;
   return Math.max(agent.reportedMs, watchedMs) + pauseMs + TIMING.restartMs;
 }

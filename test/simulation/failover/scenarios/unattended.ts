@@ -91,3 +91,47 @@ quickScenario(
     await runUntilReplaced(world, servers[0], 7_000);
   },
 );
+
+quickScenario(
+  "a firewall that resets all connections counts as a partition, so nothing is presumed",
+  async () => {
+    const { world, servers } = await start({ presumeDeadAfterMs: "off" });
+
+    raiseFirewall(world, servers[0], "all");
+
+    await runUntilReplaced(world, servers[0], 7_000);
+    assert.ok(!servers[0].takesWrites);
+  },
+);
+
+scenario("a primary stays when all agents hang for long, and wake together", async () => {
+  const { world, servers } = await start();
+  const [wakePrimary, ...wakeReplicas] = servers.map((redis) => stallAgent(world, redis));
+  await world.run(20_000);
+
+  for (const wake of wakeReplicas) wake();
+  await world.run(1_000);
+  wakePrimary();
+  await world.run(5_000);
+
+  assert.ok(world.committedPrimary === servers[0] && servers[0].takesWrites);
+});
+
+scenario(
+  "a killed agent whose connection is reset does not count as a fence in a later partition",
+  async () => {
+    const { world, servers } = await start();
+    stallAgent(world, servers[0]);
+    await world.run(500);
+    world.agentOf(servers[0]).kill();
+    await world.run(500);
+
+    partition(world, servers[0].host);
+    await world.run(20_000);
+
+    assert.deepEqual(
+      servers.filter(({ takesWrites }) => takesWrites),
+      [servers[0]],
+    );
+  },
+);
