@@ -196,6 +196,23 @@ const REGRESSIONS = {
   "a former primary returns to a leader that has never seen it, and its agent hangs":
     "3600865 --faults 1,2,4",
   "a former primary restarts from a snapshot, without a fence or an agent": "3600161 --faults 8,9",
+  "a firewall resets the primary's connections, and the other hosts restart": "3610659 --faults 1,4",
+  "a firewall resets the connections of a primary that had lost its replica": "3611689 --faults 1,3",
+  "a firewall resets the connections of a primary whose port was blocked": "3611209 --faults 7,8",
+  "an agent returns to a primary that has restarted and was promoted": "3611074 --faults 2,3,4,5,6",
+  "a starved agent misses the promotion of its restarted server": "3611277 --faults 1,2,3,4,5,6",
+  "the cluster is renamed while the agent of its primary hangs, and the primary restarts":
+    "3611271 --faults 2,5,6,7,11",
+  "the primary's host returns after the wait for data": "3611187 --faults 1,2,3,4,5,7",
+  "the replicas restart without their agents long before the primary is lost": "3610287 --faults 2,3,6,7",
+  "the primary stalls just before a switchover": "3610406 --faults 1,2,3,4",
+  "the port of the only node is blocked": "3610923 --faults 2,4,6",
+  "no coordinator reaches all servers, and one server waits for a role": "3610796 --faults 3,4,5",
+  "the old primary is removed during the failover": "3612122 --wait-replicas 1 --faults 1,2,3,6",
+  "all servers restart unfenced, and a former primary has diverged": "3612804 --wait-replicas 1 --faults 1,3",
+  "all servers shut down, and the primary's host loses power meanwhile": "20673 --wait-replicas 2",
+  "the primary receives nothing, and its agent reports the fence": "3621892 --faults 3,4",
+  "a host dies slowly": "3620801 --faults 4,6",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))

@@ -12,7 +12,7 @@ import {
   planned,
   recorded,
 } from "../../../../test/support/failover-plans.js";
-import { NOW_MS, aServer, aView, someEvidence } from "../../../../test/support/failover-views.js";
+import { NOW_MS, aServer, aView, anAgent, someEvidence } from "../../../../test/support/failover-views.js";
 import { plan } from "./plan.js";
 
 /** The coordinators lost power too, so they have not seen the primary's end. */
@@ -38,6 +38,52 @@ for (const [what, status, changes] of DOUBTFUL)
     assert.match(after(119_000, { waitForPrimaryMs: 120_000 }), /waits for the primary/);
     assert.equal(after(120_000, { waitForPrimaryMs: 120_000 }), "begin b:1");
   });
+
+test("a host that returns after the wait gets down_after to start its server", () => {
+  const after = (returnedAgoMs: number): string => {
+    const liveness = { activity: "gone", silentMs: null, isProcessVisible: false };
+    const agent = anAgent({ liveness, runId: "run", returnedMs: NOW_MS - returnedAgoMs });
+    const replica = fenced("b:1", { ...fromRdb(500), uptimeMs: 600_000 });
+    return planned([{ ...exited(60_000), agent }, replica], UNSEEN);
+  };
+
+  assert.match(after(100), /waits for the primary/);
+  assert.equal(after(5_000), "begin b:1");
+});
+
+test("a replica that restarted long before the primary's loss is not taken for in sync", () => {
+  const after = (uptimeMs: number): string =>
+    planned([exited(15_000), fenced("b:1", { ...FROM_AOF, uptimeMs })].map(silentIfPrimary));
+
+  assert.equal(after(14_000), "begin b:1");
+  assert.match(after(20_000), /waits for the primary/);
+});
+
+function silentIfPrimary(server) {
+  return server.status === null
+    ? {
+        ...server,
+        failure: { kind: "silent", message: "no response" },
+        node: { ...server.node, cutIndex: 9 },
+      }
+    : server;
+}
+
+test("the failover continues after the removal of a primary that had exited, but not of one that may run", () => {
+  const replicas = [fenced("b:1", { offset: 990 }), fenced("c:1", {})];
+  const closed = { evidence: someEvidence({ isClosed: true }) };
+
+  assert.equal(planned(replicas, closed), "begin c:1");
+  assert.equal(planned(replicas, { inProgress: failoverTo("c:1") }), "promote c:1");
+  for (const waiting of [
+    planned(replicas),
+    planned([replicas[0], aServer("c:1", null)], closed),
+    planned([fenced("b:1", { offset: 100 })], {
+      evidence: { ...recorded({ exclusion: "lagging" }).evidence, isClosed: true },
+    }),
+  ])
+    assert.match(waiting, /^wait: The primary a:1 was removed/);
+});
 
 test("the record of a promotion after the wait says what may be lost, and where it is", () => {
   const { choice } = plan(aView([exited(30_000), fenced("b:1", fromRdb(500))], UNSEEN));

@@ -3,7 +3,7 @@ import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import { candidatesOf, wasChosen } from "./candidates.js";
 import type { PrimaryCandidate } from "./candidates.js";
 import { positionOf } from "../datasets/lineage.js";
-import { hasRestarted } from "./primary-health.js";
+import { hasFreshReport, hasRestarted } from "./primary-health.js";
 import { isLive } from "../view.js";
 import type { ClusterView, ServerView } from "../view.js";
 
@@ -57,9 +57,13 @@ export function dataWaitFor(view: ClusterView, primary: ServerView, best: Primar
         shortfall?.isKnown === true ||
         evidence?.outdated?.includes(server.addr) !== true,
     );
+  // A host that has just returned is about to start its server.
+  const startsMs = missing
+    .filter((server) => hasFreshReport(view, server))
+    .map(({ agent }) => (agent?.returnedMs ?? -Infinity) + policy.downAfterMs);
   const waitFor = (waitMs: number, sinceMs = lostMs(view, primary)): DataWait => ({
     missing,
-    untilMs: sinceMs + waitMs,
+    untilMs: Math.max(sinceMs + waitMs, ...startsMs),
   });
 
   if (missing.length === 0) return null;

@@ -5,6 +5,7 @@ import type { Dataset } from "../../safety/datasets.js";
 import { chooseFirstPrimary, incompleteView, missingServers } from "./bootstrap.js";
 import { planCommit, planRecord } from "./plan-promotion.js";
 import { isServing, mayBeSlow } from "./primary-health.js";
+import { planAfterRemoval } from "./plan-recovery.js";
 import { waitForOperator } from "../reports/problems.js";
 import { candidateOf } from "./candidates.js";
 import { isLive, serverAt, wait } from "../view.js";
@@ -49,7 +50,7 @@ function planFirstChoice(view: ClusterView): FailoverAction {
   // Without its primary a cluster has fenced replicas of any age, which the rules for a new cluster cannot compare.
   const isFoundRunning = choice.kind === "chosen" && serverAt(view, choice.addr)?.status?.role === "primary";
   if (view.record !== undefined && !isFoundRunning && view.servers.some(({ status }) => status?.keys !== 0))
-    return waitForOperator(view, `The primary ${view.record.to} was removed from the cluster`);
+    return planAfterRemoval(view, `The primary ${view.record.to} was removed from the cluster`);
   const missing =
     view.record === undefined ? missingServers(view.servers, view.policy.bootstrapExpect ?? 0) : null;
   if (missing !== null) return wait("blocked", missing);

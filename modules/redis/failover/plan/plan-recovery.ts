@@ -2,7 +2,7 @@
 import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import { BY_AUTO_FAILOVER } from "../../../../common/model/redis/failover.js";
 import { formatUtcTime } from "../../../../common/text/time-format.js";
-import { holdsAllOf } from "../../safety/history.js";
+import { hasUnrecordedPromotion, holdsAllOf } from "../../safety/history.js";
 import { andList } from "../../../../common/text/name-list.js";
 import { candidateOf, wasPromotedByUs } from "./candidates.js";
 import { dataWaitFor, isAwaited } from "./data-wait.js";
@@ -52,6 +52,22 @@ export function planRecovery(view: ClusterView, primary: ServerView): FailoverAc
   return isUndecided && status.role === "primary" && primary.attempts.retryAtMs <= view.nowMs
     ? { kind: "fence", addr }
     : action;
+}
+
+/** The gate cannot see a removed primary, so only one that had exited or passed the gate before is replaced. */
+export function planAfterRemoval(view: ClusterView, reason: string): FailoverAction {
+  const { evidence, inProgress, servers, policy, nowMs } = view;
+  const missing = servers.filter(({ status }) => status?.isLoading !== false);
+  if (missing.some(({ addr, probedMs }) => addr === inProgress?.to && nowMs - probedMs < policy.downAfterMs))
+    return { kind: "probeAgain" };
+  const best = missing.length === 0 ? successorOf(view) : undefined;
+  if (best === undefined || best.shortfall?.isKnown === true) return waitForOperator(view, reason);
+  const { server } = best;
+  const wasPromoted =
+    server.abortedId !== undefined && hasUnrecordedPromotion(evidence?.history ?? [], server.status);
+  return evidence?.isClosed === true || inProgress?.to === server.addr || wasPromoted
+    ? planAutoPromotion(view, server, { reason })
+    : waitForOperator(view, reason);
 }
 
 function planForSilentPrimary(view: ClusterView, primary: ServerView): FailoverAction {

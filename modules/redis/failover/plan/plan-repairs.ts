@@ -58,7 +58,11 @@ function awaitsComparisons({ servers, record, wallMs }: ClusterView, primary: Li
   return (
     primary.status.connectedReplicas === 0 &&
     wallMs - (record?.end.atMs ?? 0) < TIMING.restartMs &&
-    servers.filter(isLive).some(({ status, attempts }) => status.isLoading || attempts.isComparing === true)
+    servers
+      .filter(isLive)
+      .some(
+        ({ status, attempts }) => (status.isLoading && !status.isSyncing) || attempts.isComparing === true,
+      )
   );
 }
 

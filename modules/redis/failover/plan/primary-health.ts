@@ -51,7 +51,7 @@ export function diagnose(view: ClusterView, primary: ServerView): Diagnosis {
   const { isolation } = primary;
   if (isolation !== undefined && isolation.untilMs - isolation.sinceMs >= policy.downAfterMs)
     return failedAfter(policy.downAfterMs, isolation.sinceMs, isolation.symptom);
-  if (isolation !== undefined) return { kind: "uncertain" };
+  if (isolation !== undefined && agent?.state !== "fenced") return { kind: "uncertain" };
   // An error reply carries no run ID, so it may come from another server at this address.
   const isOwnReply = agent === null || hasFreshReport(view, primary);
   // It may have become busy as late as at its next check.
@@ -70,7 +70,7 @@ export function diagnose(view: ClusterView, primary: ServerView): Diagnosis {
       // Other hosts reach it, so it stays while it accepts writes.
       return agent.state === "leading" || agent.state === "unable"
         ? { kind: "uncertain", untilMs: agent.reportedMs + TIMING.freshMs }
-        : failedAfter(policy.downAfterMs, primary.writableMs ?? 0, "was unreachable and rejected writes");
+        : failedAfter(policy.downAfterMs, primary.probedMs, "rejects writes, and was unreachable");
     case "busy":
       return stalledAfter(policy.busyTimeoutMs, respondedMs + TIMING.pollMs, "was busy");
     case "unknown":

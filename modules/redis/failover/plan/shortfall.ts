@@ -76,7 +76,10 @@ function recordedShortfall(view: ClusterView, { addr, status, position }: Holder
       ? known(`replicates from ${status.source}`)
       : known("has copied a dataset that is not the primary's");
   if (isSameProcess) return wasConnected(view, status) ? null : disconnected;
-  const wasInSync = entry.exclusion === null && entry.behindSinceMs === null;
+  // The process has had no link, so the primary must have stopped before its start. Redis rounds its uptime.
+  const overlapMs = status.uptimeMs - (view.nowMs - (view.primary?.writableMs ?? -Infinity));
+  const wasInSync =
+    entry.exclusion === null && entry.behindSinceMs === null && overlapMs <= 2 * TIMING.secondMs;
   // An RDB file may be hours old, so its offset is checked. An AOF has none, but is written continuously.
   if (position !== null)
     return wasInSync && isAtLeast(position, evidence.lastSeen?.settledOffset || undefined)
