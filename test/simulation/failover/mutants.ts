@@ -75,7 +75,7 @@ export const MUTANTS: readonly Mutant[] = [
   [
     "a replica that is down stays watched",
     `${FAILOVER}/leases/lease-terms.ts`,
-    'failure?.kind !== "refused" &&',
+    "!hasExited &&",
     "true) || (",
   ],
   [

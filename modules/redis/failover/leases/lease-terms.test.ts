@@ -30,7 +30,8 @@ test("a replica is watched from the start of its sync until it has exited or is 
   const refused = { kind: "refused", message: "" };
   for (const [status, changes, exclusion, isKept] of [
     [null, {}, null, true],
-    [null, { failure: refused }, null, false],
+    [null, { failure: refused, isClosedByServer: true }, null, false],
+    [null, { failure: refused }, null, true],
     [null, {}, "lagging", false],
     [{}, { unlinkedSinceMs: NOW_MS - 5_000 }, "syncing", true],
     [{}, { unlinkedSinceMs: NOW_MS - 15_000 }, "disconnected", false],

@@ -12,6 +12,7 @@ import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import type { ServerStatus } from "../../../../common/redis/status.js";
 import type { PrimaryRecord } from "../../../../coordinator/state/failover/primary.js";
 import { isOldAgent } from "../identity.js";
+import { hasProcessExited } from "../plan/primary-health.js";
 import { isLive } from "../view.js";
 import type { ClusterView, ServerView } from "../view.js";
 
@@ -33,12 +34,16 @@ export function nextTerms(view: ClusterView, term: number): CommittedTerms {
   const { record, primary, evidence, policy, nowMs, mayBeRestored } = view;
   const before = record?.replication?.terms;
   // A replica is watched from the start of its sync, so that it is promotable at the end, and for as long as it is eligible.
-  const staysWatched = ({ addr, status, failure, unlinkedSinceMs }: ServerView): boolean =>
-    (status?.isLinkUp === true && status.replicationId === primary?.status?.replicationId) ||
-    (status?.source === primary?.addr && nowMs - (unlinkedSinceMs ?? nowMs) < policy.maxDisconnectMs) ||
-    (before?.watched[addr] !== undefined &&
-      failure?.kind !== "refused" &&
-      evidence?.replicas[addr]?.exclusion === null);
+  const staysWatched = (server: ServerView): boolean => {
+    const { addr, status, failure, unlinkedSinceMs, isClosedByServer } = server;
+    // A firewall refuses connections too.
+    const hasExited = failure?.kind === "refused" && (isClosedByServer || hasProcessExited(view, server));
+    return (
+      (status?.isLinkUp === true && status.replicationId === primary?.status?.replicationId) ||
+      (status?.source === primary?.addr && nowMs - (unlinkedSinceMs ?? nowMs) < policy.maxDisconnectMs) ||
+      (before?.watched[addr] !== undefined && !hasExited && evidence?.replicas[addr]?.exclusion === null)
+    );
+  };
   const wanted = wantedTerms(view, primary?.addr ?? "", staysWatched);
   const isStored = primary?.agent?.termsId === before?.id || isOldAgent(primary?.agent ?? null);
   const isUnchanged = before?.leaseMs === wanted.leaseMs && isDeepStrictEqual(before.watched, wanted.watched);
