@@ -213,6 +213,10 @@ const REGRESSIONS = {
   "all servers shut down, and the primary's host loses power meanwhile": "20673 --wait-replicas 2",
   "the primary receives nothing, and its agent reports the fence": "3621892 --faults 3,4",
   "a host dies slowly": "3620801 --faults 4,6",
+  "the last replica of an isolated primary is removed": "3630068 --faults 1,3,6",
+  "a firewall rejects a replica for a moment, and then the primary for good": "3630096 --faults 6,8",
+  "the leader is on the host of an isolated primary whose agent is starved": "3631182 --faults 1,3,4",
+  "an isolated primary runs a script": "3631716 --faults 1,3",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))

@@ -51,7 +51,10 @@ export class IsolationWatch {
   ): ServerView {
     const { addr } = primary;
     const nowMs = this.#options.clock.monotonicMs();
-    if (servers.length < 2 || nowMs - seenMs < TIMING.secondMs || !worksAlone(primary, evidence, nowMs)) {
+    // Neither a script nor the removal of the last replica ends an isolation.
+    const isKnown = this.#suspicion?.addr === addr && this.#suspicion.isolation !== undefined;
+    const isAlone = worksAlone(primary, evidence, nowMs) || (isKnown && isBusy(primary, nowMs));
+    if ((servers.length < 2 && !isKnown) || nowMs - seenMs < TIMING.secondMs || !isAlone) {
       this.#suspicion = null;
       return primary;
     }
@@ -86,7 +89,7 @@ export class IsolationWatch {
     if (nowMs >= Math.max(sinceMs + TIMING.heartbeatMs, askedMs + pauseMs)) {
       this.#suspicion.askedMs = nowMs;
       const onsetMs = Math.max(seenMs, nowMs - TIMING.secondMs);
-      void this.#runRound(this.#suspicion, nowMs, onsetMs, agent?.relayedBy === undefined);
+      void this.#runRound(this.#suspicion, nowMs, onsetMs, status !== null || agent?.relayedBy === undefined);
     }
     const { isolation, clearedMs } = this.#suspicion;
     if (isolation === undefined)
@@ -135,6 +138,10 @@ export class IsolationWatch {
     suspicion.isolation = undefined;
     suspicion.clearedMs = startedMs;
   }
+}
+
+function isBusy({ agent }: ServerView, nowMs: number): boolean {
+  return isFreshAt(nowMs, agent) && agent?.liveness?.activity === "busy";
 }
 
 /** The primary responds to its agent or to the leader, but keeps no replica in sync. */
