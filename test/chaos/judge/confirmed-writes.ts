@@ -66,10 +66,13 @@ export function lostConfirmedWrites(evidence: Evidence): readonly Write[] {
   return evidence.history.writes.filter(({ id, isConfirmed }) => isConfirmed && !isInUse(id));
 }
 
-/** Whether the last primary has a write at the end. If that primary has lost its own last write, any copy counts. */
-function inUseAtEnd({ history, datasets }: Evidence): (id: number) => boolean {
+/** Whether the last primary has a write at the end. If it has lost its own last write, or was never read, any copy counts. */
+function inUseAtEnd({ history, datasets, reigns }: Evidence): (id: number) => boolean {
   const last = history.writes.findLast(({ isAcknowledged }) => isAcknowledged);
-  if (last === undefined || !datasets.endsWith(last.host, last.id)) return (id) => datasets.isKept(id);
+  const reign = reigns.findLast(({ host }) => host === last?.host);
+  const wasRead = reign === undefined || datasets.nextRead(reign.host, reign.first.sentMs) !== undefined;
+  if (last === undefined || !wasRead || !datasets.endsWith(last.host, last.id))
+    return (id) => datasets.isKept(id);
   return (id) => datasets.endsWith(last.host, id);
 }
 
