@@ -96,7 +96,7 @@ function factsOf(view: ClusterView, server: LiveServer): PrimaryCandidate {
     ...data,
     addr,
     offset: status.offset,
-    keys: status.keys * (hasStoppedLast && status.hasAof ? LAST_STOPPED_KEYS_FACTOR : 1),
+    keys: hasStoppedLast && status.hasAof ? status.keys * LAST_STOPPED_KEYS_FACTOR : recentKeys(view, server),
     standing: isPrimary ? primaryStanding(view, server, position) : replicaStanding(view, data),
     ineligibility: objection,
     isEligible: !isPrimary && objection === null,
@@ -107,6 +107,13 @@ function factsOf(view: ClusterView, server: LiveServer): PrimaryCandidate {
     isUnwanted: server.isOutOfService || status.priority === 0,
     isDoubtful: server.agent?.isStopping === true || isAgentLate(view, server),
   };
+}
+
+/** A replica that was out of sync cannot be ahead of the primary's last count, so any surplus counts against it. */
+function recentKeys({ evidence, primary }: ClusterView, { addr, status: { keys } }: LiveServer): number {
+  if (evidence?.lastSeen === undefined || addr === primary?.addr) return keys;
+  const surplus = evidence.replicas[addr]?.exclusion === null ? 0 : keys - evidence.keys;
+  return surplus > 0 ? Math.max(1, evidence.keys - surplus) : keys;
 }
 
 function objectionTo(view: ClusterView, server: LiveServer, shortfall: Shortfall | null): string | null {
