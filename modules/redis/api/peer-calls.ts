@@ -52,16 +52,15 @@ export function coordinatorProber({
 }: CoordinatorCore): CoordinatorProber {
   const { id: ownId, dataDir } = config;
   return {
-    members: () => [
-      { id: ownId, state: "answers" },
-      ...(peers() === null ? [] : watch.members())
-        .filter(({ isSelf }) => !isSelf)
-        .map(({ id, state }) => ({
-          id,
-          state,
-          networkIdentity: replica.state.members.get(id)?.networkIdentity,
-        })),
-    ],
+    members: () =>
+      [
+        { id: ownId, state: "answers" as const },
+        ...(peers() === null ? [] : watch.members().filter(({ isSelf }) => !isSelf)),
+      ].map(({ id, state }) => ({
+        id,
+        state,
+        networkIdentity: replica.state.members.get(id)?.networkIdentity,
+      })),
     probe: (id, cluster, signal) => {
       const other = id === ownId ? undefined : peers()?.to(id);
       return other === undefined

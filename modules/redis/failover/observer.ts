@@ -23,7 +23,7 @@ import { EvidenceTracker } from "./evidence.js";
 import type { Sampled } from "./evidence.js";
 import { identityFailure, unguardedIdentityFailure, withoutDuplicates } from "./identity.js";
 import { FlappingWatch } from "./watches/flapping.js";
-import { IsolationWatch } from "./watches/isolation.js";
+import { IsolationWatch, localCoordinators } from "./watches/isolation.js";
 import type { IsolationOptions } from "./watches/isolation.js";
 import { MinReplicasReader } from "./watches/min-replicas.js";
 import { nextTerms } from "./leases/lease-terms.js";
@@ -355,10 +355,7 @@ export class ClusterObserver {
     )
       server.absentReportMs = agent.reportedMs;
     if (server.absentReportMs !== agent.reportedMs) return agent;
-    const host = replica.state.agents.get(agent.agentId ?? "")?.networkIdentity ?? null;
-    const isHostFailing = coordinators
-      .members()
-      .some(({ state, networkIdentity }) => state === "missing" && networkIdentity === host);
+    const isHostFailing = localCoordinators(coordinators, agent).some(({ state }) => state === "missing");
     return { ...agent, state: "unable", endedMs: resetMs, isHostFailing };
   }
 

@@ -119,6 +119,8 @@ export type ProbeFailure = {
 export type AgentView = FencingReport & {
   readonly agentId?: string;
   readonly zone: string;
+  /** Equal to that of a coordinator on its host. */
+  readonly networkIdentity?: string | undefined;
   readonly reportedMs: number;
   /** When this coordinator started, if the agent has not reported since. */
   readonly awaitedSinceMs?: number;

@@ -217,6 +217,9 @@ const REGRESSIONS = {
   "a firewall rejects a replica for a moment, and then the primary for good": "3630096 --faults 6,8",
   "the leader is on the host of an isolated primary whose agent is starved": "3631182 --faults 1,3,4",
   "an isolated primary runs a script": "3631716 --faults 1,3",
+  "a replica that never synced has more keys than the restarted primary": "3640954 --faults 2,3,4,6,8",
+  "one of two coordinators cannot reach a restarted primary": "3640423 --faults 1,2,3,5,7,8",
+  "the port of a primary is blocked during a script": "3640579 --faults 3,4,6",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))

@@ -10,7 +10,7 @@ import { fencingAgentOf, knownAgentOf } from "../../../../coordinator/state/agen
 import { primaryRecord } from "../../../../coordinator/state/failover/primary.js";
 import type { AgentView } from "../view.js";
 
-export type AgentReport = Omit<AgentView, "zone" | "leaseUntilMs" | "isHostFailing"> & {
+export type AgentReport = Omit<AgentView, "zone" | "networkIdentity" | "leaseUntilMs" | "isHostFailing"> & {
   readonly agentId: string;
   /** When the agent sent the report, by its own clock. */
   readonly askedAtMs?: number;

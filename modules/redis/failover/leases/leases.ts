@@ -96,11 +96,8 @@ export class Leases {
       this.#grantedUntilMs.get(nodeKey(node)) ?? 0,
       this.#leaderSinceMs + this.#leaseMaxMs(node.cluster),
     );
-    return {
-      ...report,
-      leaseUntilMs,
-      zone: state.agents.get(report.agentId)?.zone ?? "",
-    };
+    const { zone = "", networkIdentity } = state.agents.get(report.agentId) ?? {};
+    return { ...report, leaseUntilMs, zone, networkIdentity };
   }
 
   /** Like `agentOf`, but only what the agent has sent. */

@@ -85,49 +85,46 @@ export class IsolationWatch {
       latestMs,
       Math.max(soonestMs, this.#suspicion.isolation ? 0 : this.#suspicion.clearedMs - sinceMs),
     );
+    // The isolation may be older than this leader. Replicas are not at fault for the time since.
+    const lostMs = nowMs - this.#options.clock.wallMs() + (evidence?.lastSeen?.atMs ?? -Infinity);
+    const usableMs = Math.max(seenMs, this.#suspicion.clearedMs, lostMs);
     // The replicas of a new primary need a moment to connect.
     if (nowMs >= Math.max(sinceMs + TIMING.heartbeatMs, askedMs + pauseMs)) {
       this.#suspicion.askedMs = nowMs;
-      const onsetMs = Math.max(seenMs, nowMs - TIMING.secondMs);
-      void this.#runRound(this.#suspicion, nowMs, onsetMs, status !== null || agent?.relayedBy === undefined);
+      const onsetMs = lostMs > -Infinity ? usableMs : Math.max(seenMs, nowMs - TIMING.secondMs);
+      void this.#runRound(this.#suspicion, nowMs, onsetMs, agent);
     }
     const { isolation, clearedMs } = this.#suspicion;
     if (isolation === undefined)
       return { ...primary, mayBeIsolated: clearedMs === -Infinity && nowMs - sinceMs < TIMING.restartMs };
-    // The isolation may be older than this leader. Replicas are not at fault for the time since.
-    const lostAgoMs = this.#options.clock.wallMs() - (evidence?.lastSeen?.atMs ?? -Infinity);
-    const usableMs = Math.max(seenMs, clearedMs, nowMs - lostAgoMs);
     return {
       ...primary,
       isolation,
       status: null,
       failure: { kind: "silent", message: "only its own host can connect to it" },
-      writableMs: Math.min(
-        primary.writableMs ?? Infinity,
-        Number.isFinite(usableMs) ? usableMs : isolation.sinceMs,
-      ),
+      writableMs:
+        primary.writableMs &&
+        Math.min(primary.writableMs, Number.isFinite(usableMs) ? usableMs : isolation.sinceMs),
     };
   }
 
-  /**
-   * @param onsetMs When the isolation began, if this round is the first to find it.
-   * @param reachesHost The leader is in contact with the primary's host, so a coordinator there can respond.
-   */
+  /** @param onsetMs When the isolation began, if this round is the first to find it. */
   async #runRound(
     suspicion: Suspicion,
     startedMs: number,
     onsetMs: number,
-    reachesHost: boolean,
+    agent: ServerView["agent"],
   ): Promise<void> {
     const { cluster, coordinators, clock, signal, onChange } = this.#options;
     const responses = await askCoordinators(coordinators, cluster, signal);
     const isAlone = responses.length < 2 && coordinators.members().length > 1;
     if (startedMs < suspicion.clearedMs || isAlone) return;
-    const failures = responses.filter(({ servers }) =>
+    const local = localCoordinators(coordinators, agent).map(({ id }) => id);
+    const remote = responses.filter(({ id }) => !local.includes(id));
+    const failures = remote.filter(({ servers }) =>
       servers.some(({ addr, failure }) => addr === suspicion.addr && failure === "unreachable"),
     );
-    // With `reachesHost`, one response is usually from the primary's own host, and does not count.
-    if (failures.length > 0 && 2 * failures.length > responses.length - Number(reachesHost)) {
+    if (2 * failures.length > remote.length) {
       suspicion.isolation = {
         sinceMs: suspicion.isolation?.sinceMs ?? onsetMs,
         untilMs: clock.monotonicMs(),
@@ -138,6 +135,16 @@ export class IsolationWatch {
     suspicion.isolation = undefined;
     suspicion.clearedMs = startedMs;
   }
+}
+
+/** The coordinators on an agent's host. */
+export function localCoordinators(
+  coordinators: CoordinatorProber,
+  agent: ServerView["agent"],
+): ReturnType<CoordinatorProber["members"]> {
+  return coordinators
+    .members()
+    .filter(({ networkIdentity }) => networkIdentity === (agent?.networkIdentity ?? null));
 }
 
 function isBusy({ agent }: ServerView, nowMs: number): boolean {
