@@ -16,7 +16,6 @@ export type AgentSessionInfo = AgentDescription & {
   readonly networkIdentity: string;
   readonly lostCause: string;
   readonly hasGoneSilent?: boolean;
-  readonly wasReset?: boolean;
   /** The nodes that the agent can fence. Null or absent until it has reported them. */
   readonly guards?: readonly NodeKey[] | null;
 };
@@ -68,7 +67,7 @@ export function agentChores(
     .map(({ id, bootId }): Chore => {
       const agent = byId.get(id);
       const cause = agent?.lostCause ?? "";
-      const hasEnded = agent !== undefined && agent.hasGoneSilent !== true && agent.wasReset !== true;
+      const hasEnded = agent !== undefined && agent.hasGoneSilent !== true;
       const command = {
         type: "agentLost",
         agentId: id,

@@ -1,6 +1,7 @@
 /** The facts about each server that responds, as a possible primary. They are derived once per view, for all rules. Pure. */
 import { memoizeByObject } from "../../../../common/memoize.js";
 import { TIMING } from "../../../../common/model/redis/failover-timing.js";
+import { hasLoadedAof } from "../../../../common/redis/status.js";
 import type { Dataset } from "../../safety/datasets.js";
 import { hasEpoch, hasUnrecordedPromotion, isFlushed } from "../../safety/history.js";
 import { positionOf } from "../datasets/lineage.js";
@@ -109,9 +110,10 @@ function factsOf(view: ClusterView, server: LiveServer): PrimaryCandidate {
   };
 }
 
-/** A replica that was out of sync cannot be ahead of the primary's last count, so any surplus counts against it. */
+/** Against the primary's AOF, the keys that an outdated replica has beyond the primary's last count show its age. */
 function recentKeys({ evidence, primary }: ClusterView, { addr, status: { keys } }: LiveServer): number {
-  if (evidence?.lastSeen === undefined || addr === primary?.addr) return keys;
+  const hasPrimaryAof = isLive(primary) && addr !== primary.addr && hasLoadedAof(primary.status);
+  if (evidence?.lastSeen === undefined || !hasPrimaryAof) return keys;
   const surplus = evidence.replicas[addr]?.exclusion === null ? 0 : keys - evidence.keys;
   return surplus > 0 ? Math.max(1, evidence.keys - surplus) : keys;
 }

@@ -131,8 +131,10 @@ function isWorthwhile(
   if (view.servers.length < 2)
     return lastStatus?.role === "fenced" || (others.length > 1 && !own.includes(addr));
   // Unless the cluster or this server waits for a role, the successor must reach more servers.
-  const gain = isUrgent || (hasFreshReport(view, server) && agent?.state === "fenced") ? 0 : 1;
-  return !own.includes(addr) && (others[0]?.reached.length ?? 0) >= own.length + gain;
+  const reached = others[0]?.reached ?? [];
+  const canAttach =
+    hasFreshReport(view, server) && agent?.state === "fenced" && reached.includes(view.primary?.addr ?? "");
+  return !own.includes(addr) && reached.length >= own.length + (isUrgent || canAttach ? 0 : 1);
 }
 
 /** If the agent reaches the leader, the hosts are connected, and the fault is the server's. */
