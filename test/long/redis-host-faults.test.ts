@@ -153,7 +153,7 @@ describe("Redis on three hosts", { concurrency: 4, skip }, () => {
   test("a primary whose firewall resets all connections is fenced before it is replaced", async (t) => {
     const { primary, second, third, moveLeaderTo, resetConnections, newPrimary } = await start(t, {
       coordinatorsOn: [0, 1, 2],
-      policy: PRESUMING,
+      policy: { ...PRESUMING, presume_dead_after: "10m" },
     });
     await moveLeaderTo(second);
     await delay(2_000);

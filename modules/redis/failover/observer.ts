@@ -331,32 +331,25 @@ export class ClusterObserver {
 
   /**
    * A silent agent may be partitioned, and would then fence its server. It is absent instead, until its next report, if
-   * the server kept responding for long without it, or beyond a reset of its stream. An earlier leader has committed that finding for the primary.
+   * the server kept responding for long without it. An earlier leader has committed that finding for the primary.
    */
   #judgeAgent(addr: string, server: TrackedServer): ReturnType<Leases["agentOf"]> {
     const { cluster, replica, clock, coordinators } = this.#options;
     const agent = this.#agentOf(addr);
     if (agent === null || agent.endedMs !== null) return agent;
-    const { status, probedMs, respondingMs } = server.probe.result;
+    const { probedMs, respondingMs } = server.probe.result;
     const patienceMs = Number.isFinite(agent.reportedMs) ? TIMING.absentMs : TIMING.restartMs;
     const isPrimary = addr === primaryRecord(replica.state, cluster)?.to;
     const foundAgoMs =
       clock.wallMs() - ((isPrimary ? this.#tracker?.evidence?.agentAbsentAtMs : undefined) ?? -Infinity);
-    const { resetMs = null } = agent;
-    const wasKilled =
-      resetMs !== null &&
-      status !== null &&
-      probedMs > resetMs &&
-      probedMs - respondingMs - resetMs < TIMING.absentMs;
     if (
-      wasKilled ||
       Math.min(respondingMs, probedMs - agent.reportedMs) >= patienceMs ||
       clock.monotonicMs() - foundAgoMs > agent.reportedMs
     )
       server.absentReportMs = agent.reportedMs;
     if (server.absentReportMs !== agent.reportedMs) return agent;
     const isHostFailing = localCoordinators(coordinators, agent).some(({ state }) => state === "missing");
-    return { ...agent, state: "unable", endedMs: resetMs, isHostFailing };
+    return { ...agent, state: "unable", isHostFailing };
   }
 
   /** Null for a node that agents are not told to fence, because any report on it is outdated. */

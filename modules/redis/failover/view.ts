@@ -124,10 +124,10 @@ export type AgentView = FencingReport & {
   readonly reportedMs: number;
   /** When this coordinator started, if the agent has not reported since. */
   readonly awaitedSinceMs?: number;
-  /** When the stream of a working agent was closed. Null if it is open, timed out or was reset. */
+  /** When the stream of a working agent was closed. Null if it is open, or only timed out. */
   readonly endedMs: number | null;
-  /** When that stream was reset. The agent counts as partitioned, unless its server has kept responding. */
-  readonly resetMs?: number | null;
+  /** That stream was reset. */
+  readonly wasReset?: boolean;
   /** The agent is absent, and so is a coordinator on its host. */
   readonly isHostFailing?: boolean;
   /** When the agent last returned from an absence. */

@@ -196,9 +196,7 @@ const REGRESSIONS = {
   "a former primary returns to a leader that has never seen it, and its agent hangs":
     "3600865 --faults 1,2,4",
   "a former primary restarts from a snapshot, without a fence or an agent": "3600161 --faults 8,9",
-  "a firewall resets the primary's connections, and the other hosts restart": "3610659 --faults 1,4",
   "a firewall resets the connections of a primary that had lost its replica": "3611689 --faults 1,3",
-  "a firewall resets the connections of a primary whose port was blocked": "3611209 --faults 7,8",
   "an agent returns to a primary that has restarted and was promoted": "3611074 --faults 2,3,4,5,6",
   "a starved agent misses the promotion of its restarted server": "3611277 --faults 1,2,3,4,5,6",
   "the cluster is renamed while the agent of its primary hangs, and the primary restarts":

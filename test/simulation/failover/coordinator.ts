@@ -251,12 +251,7 @@ export class SimulatedCoordinator {
     // An agent that loses a stream applies an equal assignment again.
     this.#options.agents.find((agent) => agent.id === id)?.assign();
     const lostAtMs = this.member.process.monotonicMs();
-    Object.assign(this.#sessions.get(id) as Session, {
-      isConnected: false,
-      hasGoneSilent,
-      wasReset,
-      lostAtMs,
-    });
+    Object.assign(this.#sessions.get(id) as Session, { isConnected: false, hasGoneSilent, lostAtMs });
     for (const { onLost } of this.#listeners) onLost?.({ id, hasGoneSilent, wasReset } as AgentSession, "");
   }
 

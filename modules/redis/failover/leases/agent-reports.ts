@@ -140,7 +140,7 @@ export class AgentReports {
       returnedMs: wasAbsent ? reportedMs : before.returnedMs,
       respondedMs,
       writableMs,
-    } satisfies Record<keyof Omit<AgentReport, "awaitedSinceMs" | "resetMs">, unknown>);
+    } satisfies Record<keyof Omit<AgentReport, "awaitedSinceMs" | "wasReset">, unknown>);
     if (this.#reports.size >= this.#pruneThreshold) this.#pruneRemovedNodes();
     return (
       report.state !== before?.state ||
@@ -152,15 +152,12 @@ export class AgentReports {
     );
   }
 
-  /** The agent's stream has ended without a timeout. Unless it was reset, the agent has probably exited. Returns its servers' clusters. */
+  /** The agent's stream has ended without a timeout, so the agent may have exited. Returns its servers' clusters. */
   onEnded(agentId: string, wasReset: boolean): readonly string[] {
     const reports = [...this.#reports].filter(([, report]) => report.agentId === agentId);
     for (const [key, report] of reports) {
       const endedMs = report.state === "unable" ? null : this.#clock.monotonicMs();
-      this.#reports.set(key, {
-        ...report,
-        ...(wasReset ? { resetMs: endedMs } : { state: "unable", endedMs }),
-      });
+      this.#reports.set(key, { ...report, state: "unable", endedMs, wasReset });
     }
     return reports.flatMap(([key]) => this.#replica.state.nodes.get(key)?.cluster ?? []);
   }

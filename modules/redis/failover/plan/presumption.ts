@@ -8,7 +8,7 @@ import type { ClusterView, ServerView } from "../view.js";
 export function presumedDeadAtMs(view: ClusterView, server: ServerView): number {
   const { presumeDeadAfterMs = CONFIG_DEFAULTS.failover.presumeDeadAfterMs, downAfterMs } = view.policy;
   if (presumeDeadAfterMs === "off") return Infinity;
-  if (hasClosed(view, server)) return server.respondedMs + downAfterMs;
+  if (hasClosed(view, server) || isBehindFirewall(server)) return server.respondedMs + downAfterMs;
   const endedMs = server.agent?.endedMs ?? null;
   if (endedMs === null || !hasVanishedWithAgent(view, server, endedMs)) return Infinity;
   return Math.max(endedMs, server.respondedMs) + presumeDeadAfterMs;
@@ -33,6 +33,15 @@ export function hasRestartedFenced(view: ClusterView, server: ServerView): boole
   const { addr, lastStatus, abortedId } = server;
   if (server !== view.primary || view.inProgress?.to === addr || abortedId !== undefined) return false;
   return lastStatus?.role === "fenced" && lastStatus.runId !== (view.evidence?.runId ?? lastStatus.runId);
+}
+
+/**
+ * The stream of a working agent was reset, and the server has refused connections since, so the agent probably still fences.
+ * The kernel also resets the stream of a killed agent that had unread data.
+ */
+function isBehindFirewall({ agent, failure, respondedMs }: ServerView): boolean {
+  if (agent?.wasReset !== true || agent.endedMs === null || failure?.kind !== "refused") return false;
+  return agent.endedMs - agent.reportedMs < TIMING.absentMs / 2 && respondedMs <= agent.endedMs;
 }
 
 function isLinked({ servers }: ClusterView, { addr }: ServerView): boolean {

@@ -1,7 +1,7 @@
 /** Faults of everyday operation after which writes return without an operator, as they do with Sentinel. */
 import assert from "node:assert/strict";
 
-import { killPod, partition, powerOff, raiseFirewall, stallAgent } from "../host-faults.js";
+import { killPod, partition, powerOff, raiseFirewall, stallAgent, stallRedis } from "../host-faults.js";
 import { runUntilReplaced } from "../lasting-faults.js";
 import { quickScenario, scenario } from "../scenario.js";
 import { assertHasWrite, runUntilHealthy, start } from "../scene.js";
@@ -93,9 +93,9 @@ quickScenario(
 );
 
 quickScenario(
-  "a firewall that resets all connections counts as a partition, so nothing is presumed",
+  "a primary behind a firewall that resets all connections is replaced after down_after",
   async () => {
-    const { world, servers } = await start({ presumeDeadAfterMs: "off" });
+    const { world, servers } = await start();
 
     raiseFirewall(world, servers[0], "all");
 
@@ -117,21 +117,31 @@ scenario("a primary stays when all agents hang for long, and wake together", asy
   assert.ok(world.committedPrimary === servers[0] && servers[0].takesWrites);
 });
 
-scenario(
-  "a killed agent whose connection is reset does not count as a fence in a later partition",
-  async () => {
-    const { world, servers } = await start();
+for (const [situation, policy, before, after] of [
+  ["its server is partitioned later", {}, () => undefined, (world, { host }) => partition(world, host)],
+  [
+    "its server stalls, and is partitioned later",
+    {},
+    (_world, redis) => stallRedis(redis),
+    (world, { host }) => partition(world, host),
+  ],
+  [
+    "its server's port is blocked, with presume_dead_after: off",
+    { presumeDeadAfterMs: "off" },
+    (world, redis) => raiseFirewall(world, redis, "redis"),
+    () => undefined,
+  ],
+] as const)
+  scenario(`a killed agent whose connection is reset counts as no fence if ${situation}`, async () => {
+    const { world, servers } = await start(policy);
+    before(world, servers[0]);
     stallAgent(world, servers[0]);
     await world.run(500);
+
     world.agentOf(servers[0]).kill();
     await world.run(500);
-
-    partition(world, servers[0].host);
+    after(world, servers[0]);
     await world.run(20_000);
 
-    assert.deepEqual(
-      servers.filter(({ takesWrites }) => takesWrites),
-      [servers[0]],
-    );
-  },
-);
+    assert.ok(!servers.slice(1).some(({ takesWrites }) => takesWrites));
+  });
