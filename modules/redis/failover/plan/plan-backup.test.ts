@@ -50,3 +50,13 @@ test("the first replica waits for the comparison of another one, but not for its
 
   assert.deepEqual([planWith(true), planWith(false)], ["wait", "attach"]);
 });
+
+test("the first replica waits for one that loads its files, but not for one that loads a sync", () => {
+  const equal = having("x:1", { allowedOverwrite: overwriteId(aView([primary]), restarted.status) });
+  const planWith = (isSyncing: boolean): string => {
+    const loading = aServer("y:1", { isLoading: true, isSyncing });
+    return planRepairs(aView([primary, equal, loading], { wallMs: 1_000 }), primary).kind;
+  };
+
+  assert.deepEqual([planWith(false), planWith(true)], ["wait", "attach"]);
+});

@@ -91,3 +91,17 @@ test("a leader records what it has seen before it hands over", async () => {
 
   assert.deepEqual([successors, commits], [["c2"], [0]]);
 });
+
+test("a fenced primary with all writes resumes without waiting for the other coordinators", async () => {
+  const coordinators = {
+    members: () => [{ id: "c1", state: "answers" }],
+    probe: () => new Promise(() => undefined),
+  };
+  const handover = new LeaderHandover({}, silentLogger, coordinators);
+  const unseen = aServer("b:1", null, { agent: anAgent({ relayedBy: "c2" }) });
+  const view = aView([aServer("a:1", { role: "fenced" }), unseen]);
+
+  const attempt = handover.attempt(view, new AbortController().signal, async () => undefined);
+
+  assert.equal(await Promise.race([attempt, setImmediate("waiting")]), false);
+});
