@@ -3,9 +3,10 @@ import { test } from "node:test";
 
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
-import { aStatus } from "../../../test/support/failover-views.js";
+import { aStatus, someEvidence } from "../../../test/support/failover-views.js";
 import type { ReplicationEvidence } from "../../../coordinator/state/failover/model.js";
-import { EvidenceTracker } from "./evidence.js";
+import { divergedBytes } from "../safety/history.js";
+import { EvidenceTracker, evidenceAfterPromotion } from "./evidence.js";
 
 type Replica = (primaryOffset: number) => Partial<ServerStatus> | null;
 
@@ -208,4 +209,21 @@ test("a replica is not measured against an offset from before a gap in the obser
   tracker.recordPrimaryLoss(CONFIG_DEFAULTS.failover);
 
   assert.equal(tracker.evidence.lastSeen.settledOffset, state.offset);
+});
+
+test("a replica that had flushed its data does not claim the old writes after its promotion", () => {
+  const surplusOfFormerPrimary = (data: Partial<ServerStatus>): number | null => {
+    const candidate = aStatus({ role: "fenced", ...data });
+    const previous = { id: "id", endOffset: 1_000 };
+    const primary = aStatus({ ...data, role: "primary", runId: "b", replicationId: "next", previous });
+    const others = { recent: [], attached: [] };
+    const after = evidenceAfterPromotion({ candidate, primary }, someEvidence(), others, {
+      term: 1,
+      wallMs: 0,
+    });
+    return divergedBytes(after, aStatus({ role: "fenced", offset: 500 }));
+  };
+
+  assert.equal(surplusOfFormerPrimary({}), 0);
+  assert.equal(surplusOfFormerPrimary({ keys: 0, hasBacklog: false }), null);
 });

@@ -11,6 +11,7 @@ import {
   epochsOf,
   hasEpoch,
   hasUnrecordedPromotion,
+  isFlushed,
   reachedIn,
 } from "../safety/history.js";
 import type { Lineage } from "../safety/history.js";
@@ -329,7 +330,10 @@ export function evidenceAfterPromotion(
     hasUnrecordedPromotion(recorded, candidate) &&
     hasEpoch(recorded, candidate.previous?.id);
   const earlier = wasPromoted ? epochsOf(candidate, recorded, isSameProcess) : recorded;
-  const lineage = { history: epochsOf(primary, earlier, isSameProcess), keys: primary.keys };
+  const epochs = epochsOf(primary, earlier, isSameProcess);
+  // A flushed server still reports its old ID and offset, but has none of those writes.
+  const history = isFlushed(before, candidate) ? epochs.slice(0, 1) : epochs;
+  const lineage = { history, keys: primary.keys };
   const syncing = attached.map(({ addr, status }) => [addr, syncingEntry(status)] as const);
   const inherited = recent
     .filter(({ status }) => divergedBytes(lineage, status) === 0 && (primary.keys > 0 || status.keys === 0))
