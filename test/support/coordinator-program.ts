@@ -1,4 +1,5 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, writeFileSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { createGrpcClient } from "../../common/grpc/client.js";
@@ -32,7 +33,8 @@ export function coordinatorYaml(
 export function temporaryFolder(context: Pick<TestContext, "after">): string {
   const folder = mkdtempSync(join(DATA_PARENT, "duck-hostile-"));
   // The process that runs triggers outlives its coordinator and may still write a file during the removal.
-  atEnd(context, () => rmSync(folder, { recursive: true, force: true, maxRetries: 10 }));
+  // Unlike `rmSync`, `rm` lists the folder again when it retries.
+  atEnd(context, () => rm(folder, { recursive: true, force: true, maxRetries: 10 }));
   return folder;
 }
 
