@@ -348,7 +348,8 @@ export class ClusterObserver {
     )
       server.absentReportMs = agent.reportedMs;
     if (server.absentReportMs !== agent.reportedMs) return agent;
-    const isHostFailing = localCoordinators(coordinators, agent).some(({ state }) => state === "missing");
+    const isHostFailing =
+      isPrimary && localCoordinators(coordinators, agent).some(({ state }) => state === "missing");
     return { ...agent, state: "unable", isHostFailing };
   }
 

@@ -128,7 +128,7 @@ export type AgentView = FencingReport & {
   readonly endedMs: number | null;
   /** That stream was reset. */
   readonly wasReset?: boolean;
-  /** The agent is absent, and so is a coordinator on its host. */
+  /** The primary's agent is absent, and so is a coordinator on its host. */
   readonly isHostFailing?: boolean;
   /** When the agent last returned from an absence. */
   readonly returnedMs?: number | undefined;

@@ -52,22 +52,12 @@ test("a host that returns after the wait gets down_after to start its server", (
 });
 
 test("a replica that restarted long before the primary's loss is not taken for in sync", () => {
-  const after = (uptimeMs: number): string =>
-    planned([exited(15_000), fenced("b:1", { ...FROM_AOF, uptimeMs })].map(silentIfPrimary));
+  const lost = { ...exited(15_000, { cutIndex: 9 }), failure: { kind: "silent", message: "no response" } };
+  const after = (uptimeMs: number): string => planned([lost, fenced("b:1", { ...FROM_AOF, uptimeMs })]);
 
   assert.equal(after(14_000), "begin b:1");
   assert.match(after(20_000), /waits for the primary/);
 });
-
-function silentIfPrimary(server) {
-  return server.status === null
-    ? {
-        ...server,
-        failure: { kind: "silent", message: "no response" },
-        node: { ...server.node, cutIndex: 9 },
-      }
-    : server;
-}
 
 test("the failover continues after the removal of a primary that had exited, but not of one that may run", () => {
   const replicas = [fenced("b:1", { offset: 990 }), fenced("c:1", {})];
