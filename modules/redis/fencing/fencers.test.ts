@@ -233,3 +233,25 @@ test("an agent asks for a relay only while the leader does not respond directly"
   respond({});
   assert.equal(await needsRelay(300), false);
 });
+
+test("a primary keeps its terms and its lease when its cluster is renamed", async () => {
+  const { clock, fencers, respond } = fencersOf();
+  const assignTo = (cluster) =>
+    fencers.assign([
+      { node: { cluster, addr: "a:1" }, epoch: 1, clusterType: "redis", checks: [], guard: { others: [] } },
+    ]);
+  const node = { cluster: "cache", addr: "a:1" };
+  assignTo("cache");
+  await clock.advance(100);
+  respond({ granted: [node], terms: [{ node, id: "terms", leaseMs: 10_000, watched: { "b:1": "run" } }] });
+
+  assignTo("orders");
+
+  assert.equal(fencers.memories.get(nodeKey({ ...node, cluster: "orders" })).terms?.id, "terms");
+  assert.equal(fencers.memories.get(nodeKey(node)).terms, undefined);
+  await clock.advance(9_000);
+  assert.equal(fencers.reports()[0].state, "leading");
+  await clock.advance(2_000);
+  assert.equal(fencers.reports()[0].state, "fenced");
+  fencers.close();
+});

@@ -100,21 +100,30 @@ export class Fencers {
     for (const key of this.#ceded) wanted.delete(key);
     this.#assigned = wanted;
     for (const [key, { node, fencer, upstream, stopping }] of new Map(this.#entries)) {
-      const next = wanted.get(key);
+      // After a rename, the server is the same process, with the same permit and the same primary.
+      const [nextKey = key, next] = wanted.has(key)
+        ? [key, wanted.get(key)]
+        : ([...wanted].find(
+            ([other, each]) => each.node.addr === node.node.addr && !this.#entries.has(other),
+          ) ?? []);
       const isSameMode = next !== undefined && (next.guard === undefined) === (node.guard === undefined);
-      if (isSameMode && next.epoch === node.epoch && isDeepStrictEqual(next.checks, node.checks)) continue;
+      if (
+        isSameMode &&
+        nextKey === key &&
+        next.epoch === node.epoch &&
+        isDeepStrictEqual(next.checks, node.checks)
+      )
+        continue;
       stopping.abort();
       this.#entries.delete(key);
+      const memory = this.#memoryStoreFor(key);
+      if (isSameMode && nextKey !== key) {
+        this.#memories.delete(nextKey);
+        this.#memoryStoreFor(nextKey).update(memory.read());
+      }
+      if (isSameMode) this.#start(nextKey, next, { fencer, upstream });
       // Roles may change while the server is not fenced, and its terms would be outdated when it is assigned again.
-      if (!isSameMode) this.#memoryStoreFor(key).update({ terms: undefined, isOnThisHost: undefined });
-      else this.#start(key, next, { fencer, upstream });
-      // After a rename, the server is the same process, and replicates from the same one.
-      const renamed = [...wanted].find(
-        ([other, each]) => other !== key && each.node.addr === node.node.addr && !this.#entries.has(other),
-      );
-      if (next !== undefined || renamed === undefined) continue;
-      this.#memories.set(renamed[0], this.#memoryStoreFor(key).read());
-      this.#start(...renamed, { upstream });
+      if (!isSameMode || nextKey !== key) memory.update({ terms: undefined, isOnThisHost: undefined });
     }
     for (const [key, node] of wanted) {
       const { fencer } = this.#entries.get(key) ?? this.#start(key, node);
