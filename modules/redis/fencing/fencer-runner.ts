@@ -10,6 +10,7 @@ import { beatsWithin } from "./beat.js";
 import type { Beat } from "./beat.js";
 import type { Failsafe } from "./failsafe.js";
 import {
+  isNewProcess,
   isResumable,
   mayResume,
   nextTickMs,
@@ -259,8 +260,7 @@ export class FencerRunner {
     const { redis, clock, memory, upstream } = this.#options;
     const sentMs = clock.monotonicMs();
     const status = await redis.status(isRoutine);
-    const isNew = !["", status.runId].includes(this.#state.knownRunId);
-    const wasPromoted = isNew && (await redis.wasPromoted(status));
+    const wasPromoted = isNewProcess(this.#state, status) && (await redis.wasPromoted(status));
     if (this.#isClosed) return;
     if (this.#state.phase.kind !== "fencing") this.#isUnable = false;
     const source = memory.read().upstream;

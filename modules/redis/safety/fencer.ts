@@ -127,6 +127,10 @@ export function isResumable({ phase }: FencerState): boolean {
   return (phase.kind === "fencing" || phase.kind === "fenced") && phase.isResumable;
 }
 
+export function isNewProcess({ knownRunId }: FencerState, { runId }: ServerStatus): boolean {
+  return knownRunId !== "" && runId !== knownRunId;
+}
+
 /** When the next `tick` is due. A pause ends by itself, so it is repeated throughout a hold. */
 export function nextTickMs(state: FencerState, nowMs: number): number {
   const pauseMs = isWritable(state) ? expiryMs(state.permit, state.others) : Infinity;
@@ -170,7 +174,7 @@ function onStatus(previous: FencerState, event: EventOf<"status">, nowMs: number
   const { status } = event;
   const before = withStoredFence(previous, status);
   const { phase, permit, decision } = before;
-  const hasRestarted = before.knownRunId !== "" && status.runId !== before.knownRunId;
+  const hasRestarted = isNewProcess(before, status);
   const lastPromotionId = before.status === null ? permit.terms?.promotionId : promotionIdOf(before.status);
   const wasPromoted = status.previous !== null && status.previous.id !== lastPromotionId;
   const hasPeriodEnded =
