@@ -131,8 +131,10 @@ export type ReplicationEvidence = {
   readonly keys: number;
   /** Replicas of this primary process, by address. They hold no writes of their own. */
   readonly replicas: Readonly<Record<string, ReplicaEvidence>>;
-  /** The servers that have been out of sync for longer than `max_disconnect`. Absent if there are none. */
+  /** The servers that had been out of sync for longer than `max_disconnect` at the primary's last write. Absent if there are none. */
   readonly outdated?: readonly string[];
+  /** The offset `max_lag` before the primary's last write. It is committed rarely, and absent in older records. */
+  readonly overdueOffset?: number;
   /** The primary accepts writes only while `count` nodes have acknowledged within `maxLagMs` (`min-replicas-to-write`). */
   readonly minReplicas?: { readonly count: number; readonly maxLagMs: number };
   /** Present while `min-replicas-to-write` makes the primary reject all writes. The figures are from the start of that. */
@@ -152,6 +154,8 @@ export type ReplicationEvidence = {
     readonly settledOffset: number;
     /** The offset `max_lag` earlier. Absent in older records, and if the leader had not watched for so long. */
     readonly requiredOffset?: number;
+    /** Without `requiredOffset`: the offset in the leader's oldest sample. The writes before it may be of any age. */
+    readonly firstOffset?: number;
     /** The smallest size of a durable AOF during the last `max_lag`. */
     readonly aofBytes?: number;
   };

@@ -227,3 +227,33 @@ test("a replica that had flushed its data does not claim the old writes after it
   assert.equal(surplusOfFormerPrimary({}), 0);
   assert.equal(surplusOfFormerPrimary({ keys: 0, hasBacklog: false }), null);
 });
+
+test("a replica does not become outdated while nothing is written", () => {
+  const { state, watch } = leader();
+  watch(10, IN_SYNC);
+  const { offset } = state;
+
+  assert.equal(
+    watch(60, () => null, { bytesPerSecond: 0 }),
+    "disconnected",
+  );
+  assert.equal(state.committed.outdated, undefined);
+  assert.ok(state.committed.overdueOffset <= offset);
+
+  watch(10, () => null);
+  assert.deepEqual(state.committed.outdated, ["b:1"]);
+  assert.ok(state.committed.overdueOffset > offset);
+});
+
+test("the time in which the primary was stalled does not make a replica outdated", () => {
+  const { state, watch } = leader();
+  watch(10, IN_SYNC);
+  const { offset } = state;
+
+  state.nowMs += 20_000;
+  watch(2, () => ({ offset }));
+  assert.equal(state.committed.outdated, undefined);
+
+  watch(10, () => ({ offset }));
+  assert.deepEqual(state.committed.outdated, ["b:1"]);
+});

@@ -52,9 +52,12 @@ export class EvidenceTracker {
   /** Offsets of the primary, oldest first. At most one sample is older than `max_lag`. */
   #samples: Sample[] = [];
   readonly #replicaOffsets = new Map<string, number>();
-  /** Since when each server has been out of sync, Unix milliseconds. Its entry forgets that when a sync starts. */
-  readonly #unsyncedSinceMs = new Map<string, number>();
+  /** Since when each server has been out of sync, Unix milliseconds, and the primary's offset then. */
+  readonly #unsynced = new Map<string, { readonly sinceMs: number; readonly offset: number }>();
   #seenWallMs = 0;
+  /** When the primary's last write was seen, Unix milliseconds, and the offset `max_lag` before that. */
+  #writtenWallMs = 0;
+  #overdueOffset: number | undefined;
   #syncsEveryWrite = false;
   #keysNotHalvedAtMs = 0;
 
@@ -71,7 +74,7 @@ export class EvidenceTracker {
     const { primary, replicas, policy, nowMs, wallMs, term } = observation;
     const before = this.#evidence;
     const isSameProcess = before?.runId === primary.runId;
-    if (!isSameProcess) this.#samples = [];
+    if (!isSameProcess) [this.#samples, this.#overdueOffset] = [[], undefined];
     const lineage = { history: epochsOf(primary, before?.history ?? [], isSameProcess), keys: primary.keys };
     const entries = replicas.flatMap(({ addr, status }) => {
       const earlier = isSameProcess ? before.replicas[addr] : undefined;
@@ -81,14 +84,20 @@ export class EvidenceTracker {
     });
     const known = Object.fromEntries(entries);
     const rejection = this.#rejection(isSameProcess ? before.rejection : undefined, observation);
+    this.#addSample(primary, policy, nowMs, wallMs);
+    const overdueOffset =
+      rejection?.requiredOffset ?? this.#overdueOffset ?? (isSameProcess ? before.overdueOffset : 0) ?? 0;
     const outdated = replicas
       .map(({ addr }) => addr)
-      .filter((addr) => this.#isOutdated(addr, known[addr], policy, rejection?.sinceMs ?? wallMs));
+      .filter((addr) =>
+        this.#isOutdated(addr, known[addr], observation, rejection?.sinceMs ?? this.#writtenWallMs),
+      );
     this.#evidence = {
       runId: primary.runId,
       term,
       ...lineage,
       replicas: known,
+      overdueOffset,
       ...(outdated.length > 0 && { outdated }),
       ...(observation.minReplicas && { minReplicas: observation.minReplicas }),
       ...(rejection && { rejection }),
@@ -96,7 +105,6 @@ export class EvidenceTracker {
         agentAbsentAtMs: before?.agentAbsentAtMs ?? Math.round(wallMs),
       }),
     };
-    this.#addSample(primary, policy, nowMs, wallMs);
     this.#syncsEveryWrite = observation.syncsEveryWrite === true;
   }
 
@@ -130,7 +138,8 @@ export class EvidenceTracker {
     const requiredOffset = this.#gapEnd(last.atMs - maxLagMs)
       ? undefined
       : this.#sampleAt(last.atMs - maxLagMs)?.writtenOffset;
-    const required = requiredOffset === undefined ? {} : { requiredOffset };
+    const firstOffset = Math.min(settledOffset, this.#samples[0]?.writtenOffset ?? 0);
+    const required = requiredOffset === undefined ? firstOffset > 0 && { firstOffset } : { requiredOffset };
     // A rewrite may shrink the AOF at any moment, and a power loss may take what the last seconds have added.
     const aofBytes = Math.min(...this.#samples.map((sample) => sample.aofBytes));
     const isSynced =
@@ -146,6 +155,12 @@ export class EvidenceTracker {
       ...aof,
     };
     this.#evidence = { ...this.#evidence, lastSeen };
+  }
+
+  setMinReplicas(minReplicas: ReplicationEvidence["minReplicas"]): void {
+    if (this.#evidence === undefined) return;
+    const { minReplicas: _before, ...evidence } = this.#evidence;
+    this.#evidence = minReplicas === undefined ? evidence : { ...evidence, minReplicas };
   }
 
   setClosed(isClosed: boolean): void {
@@ -188,7 +203,10 @@ export class EvidenceTracker {
     const current = this.#evidence;
     if (current === undefined) return false;
     if (committed === undefined || this.isKeyCountWorthCommitting(committed, nowMs)) return true;
-    const ignored = { keys: 0, term: 0, terms: null };
+    // The next leader must be able to prove what a server that is out of sync lacks.
+    const [from = 0, to = 0] = [committed.overdueOffset, current.overdueOffset];
+    if ([...this.#unsynced.values()].some(({ offset }) => from <= offset && offset < to)) return true;
+    const ignored = { keys: 0, term: 0, terms: null, overdueOffset: 0 };
     return !isDeepStrictEqual({ ...current, ...ignored }, { ...committed, ...ignored });
   }
 
@@ -211,6 +229,9 @@ export class EvidenceTracker {
     });
     while ((this.#samples[1]?.atMs ?? atMs) <= atMs - maxLagMs) this.#samples.shift();
     this.#seenWallMs = wallMs;
+    if (isIdle && primary.hasBacklog) return;
+    this.#writtenWallMs = wallMs;
+    this.#overdueOffset = this.#sampleAt(atMs - maxLagMs)?.writtenOffset;
   }
 
   /** The updated evidence about one replica. Undefined if it has not completed a sync from this primary. */
@@ -265,20 +286,25 @@ export class EvidenceTracker {
     };
   }
 
-  /** @param writableMs When the primary last accepted writes, Unix milliseconds. */
+  /** @param writtenMs When the primary last took a write, Unix milliseconds. A replica does not age after that. */
   #isOutdated(
     addr: string,
     entry: ReplicaEvidence | undefined,
-    policy: FailoverPolicy,
-    writableMs: number,
+    { primary, policy, wallMs }: ReplicationObservation,
+    writtenMs: number,
   ): boolean {
-    if (entry?.exclusion === null) {
-      this.#unsyncedSinceMs.delete(addr);
+    if (entry?.exclusion === null && entry.behindSinceMs === null) {
+      this.#unsynced.delete(addr);
       return false;
     }
-    const sinceMs = this.#unsyncedSinceMs.get(addr) ?? entry?.behindSinceMs ?? writableMs;
-    this.#unsyncedSinceMs.set(addr, sinceMs);
-    return this.#evidence?.outdated?.includes(addr) === true || writableMs - sinceMs > policy.maxDisconnectMs;
+    // `behindSinceMs` is the last time in sync, which may be long ago if the primary or this leader was stalled.
+    const sinceMs = this.#evidence?.replicas[addr]?.behindSinceMs ?? wallMs;
+    const start = this.#unsynced.get(addr) ?? { sinceMs, offset: primary.offset };
+    this.#unsynced.set(addr, start);
+    if (entry?.exclusion === null) return false;
+    return (
+      this.#evidence?.outdated?.includes(addr) === true || writtenMs - start.sinceMs > policy.maxDisconnectMs
+    );
   }
 
   #offsetAt(atMs: number): number | undefined {

@@ -261,8 +261,12 @@ export class ClusterObserver {
       const { term } = this.#options.replica.state;
       const tracked = this.#servers.get(primary.addr) as TrackedServer;
       tracked.writableMs = primary.probedMs;
+      const minReplicas = this.#minReplicas.observe(view, primary, tracked.probe.driver);
       // Writes that only the primary's own host can send must not make its replicas ineligible.
-      if (primary.mayBeIsolated === true && tracker.evidence?.runId === primary.status.runId) return view;
+      if (primary.mayBeIsolated === true && tracker.evidence?.runId === primary.status.runId) {
+        tracker.setMinReplicas(minReplicas);
+        return { ...view, evidence: tracker.evidence };
+      }
       const isAgentAbsent = tracked.absentReportMs === primary.agent?.reportedMs;
       const { status, syncsEveryWrite } = primary;
       tracker.observe({
@@ -270,7 +274,7 @@ export class ClusterObserver {
         syncsEveryWrite,
         replicas,
         isAgentAbsent,
-        minReplicas: this.#minReplicas.observe(view, primary, tracked.probe.driver),
+        minReplicas,
         policy,
         nowMs,
         wallMs,

@@ -234,3 +234,30 @@ test("the time in which a primary rejects writes does not count against its repl
     assert.match(after(600_000, status, soon), /no replica is eligible/);
   assert.match(after(600_000, {}, late), /no replica is eligible/);
 });
+
+test("an excluded replica makes the failover wait for an operator only if its offset shows the loss", () => {
+  for (const exclusion of ["lagging", "disconnected"]) {
+    const evidence = {
+      ...recorded({ behindSinceMs: 1, exclusion }).evidence,
+      lastSeen: undefined,
+      overdueOffset: 500,
+      outdated: ["b:1"],
+    };
+    const after = (lostMs, offset) => planned([exited(lostMs), fenced("b:1", { offset })], { evidence });
+
+    assert.match(after(29_000, 500), /waits for the primary until/);
+    assert.equal(after(30_000, 500), "begin b:1");
+    assert.match(after(600_000, 499), /no replica is eligible/);
+  }
+});
+
+test("a replica that lacks writes from before the leader's first sample is of unknown age", () => {
+  const evidence = someEvidence({
+    lastSeen: { atMs: 0, offset: 1_000, settledOffset: 900, firstOffset: 700 },
+  });
+  const after = (lostMs, offset) => planned([exited(lostMs), fenced("b:1", { offset })], { evidence });
+
+  assert.equal(after(10_000, 700), "begin b:1");
+  assert.match(after(29_000, 699), /b:1 lacks writes of unknown age/);
+  assert.equal(after(30_000, 699), "begin b:1");
+});

@@ -7,7 +7,7 @@ import type { ServerStatus } from "../../../../common/redis/status.js";
 import { hasCurrentId, positionOf } from "../datasets/lineage.js";
 import { hasRestarted } from "./primary-health.js";
 import { offsetSeenAfter } from "../watches/sightings.js";
-import type { ClusterView, LiveServer } from "../view.js";
+import type { ClusterView, LiveServer, ServerView } from "../view.js";
 
 /** Why a dataset may be older than the policy allows. */
 export type Shortfall = {
@@ -51,31 +51,42 @@ export function replicaShortfall(view: ClusterView, { addr, status }: LiveServer
       ? unknown("was not watched when the primary was last seen")
       : null;
   if (isProvenByLink(view, addr, status)) return unwatched;
+  const unsampled =
+    (position ?? Infinity) < (view.evidence?.lastSeen?.firstOffset ?? 0)
+      ? unknown("lacks writes of unknown age")
+      : null;
   const holder = { addr, status, position };
-  const shortfall = shortfallAtRejection(view, holder, recordedShortfall(view, holder)) ?? unwatched;
-  const isBeyondDoubt =
-    (position === null && isEmptied(view, status)) || view.evidence?.outdated?.includes(addr) === true;
-  return shortfall !== null && isBeyondDoubt ? known(shortfall.text) : shortfall;
+  const shortfall =
+    shortfallAtRejection(view, holder, recordedShortfall(view, holder)) ?? unwatched ?? unsampled;
+  return shortfall !== null && isKnownTooOld(view, holder) ? known(shortfall.text) : shortfall;
+}
+
+/** A record can be stale, or about a replica that the leader could not see. So the replica's own offset outranks it. */
+function isKnownTooOld(view: ClusterView, { addr, status, position }: Holder): boolean {
+  const { overdueOffset, outdated } = view.evidence ?? {};
+  if (position !== null && overdueOffset !== undefined && hasCurrentId(view, status))
+    return position < overdueOffset;
+  return outdated?.includes(addr) === true || (position === null && isEmptied(view, status));
 }
 
 function recordedShortfall(view: ClusterView, { addr, status, position }: Holder): Shortfall | null {
   const { evidence, policy } = view;
   if (evidence === undefined) return unknown("was not seen in sync with the primary");
   const entry = evidence.replicas[addr];
-  const disconnected = known(
-    `was disconnected for more than ${formatDuration(policy.maxDisconnectMs)} (max_disconnect)`,
-  );
+  const disconnected = `was disconnected for more than ${formatDuration(policy.maxDisconnectMs)} (max_disconnect)`;
+  // An exclusion also counts the time in which nothing was written. Older records have nothing better.
+  const excluded = evidence.overdueOffset === undefined ? known : unknown;
   if (entry === undefined || entry.exclusion === "syncing")
     return unknown("has not completed a sync from the primary");
   if (entry.exclusion === "lagging")
-    return known(`lagged by more than ${formatDuration(policy.maxLagMs)} (max_lag)`);
-  if (entry.exclusion === "disconnected") return disconnected;
+    return excluded(`lagged by more than ${formatDuration(policy.maxLagMs)} (max_lag)`);
+  if (entry.exclusion === "disconnected") return excluded(disconnected);
   const isSameProcess = status.runId === entry.runId;
   if (position === null && (isSameProcess || status.linkDownMs !== null))
     return status.role === "replica" && status.source !== view.primary?.addr
       ? known(`replicates from ${status.source}`)
       : known("has copied a dataset that is not the primary's");
-  if (isSameProcess) return wasConnected(view, status) ? null : disconnected;
+  if (isSameProcess) return wasConnected(view, status) ? null : known(disconnected);
   // The process has had no link, so the primary must have stopped before its start. Redis rounds its uptime.
   const overlapMs = status.uptimeMs - (view.nowMs - (view.primary?.writableMs ?? -Infinity));
   const wasInSync =
@@ -97,11 +108,14 @@ function shortfallAtRejection(
 ): Shortfall | null {
   const { rejection, replicas, lastSeen } = view.evidence ?? {};
   const entry = replicas?.[addr];
-  if (recorded?.isKnown !== true || rejection === undefined || entry?.behindSinceMs == null) return recorded;
+  if (recorded === null || rejection === undefined || entry?.behindSinceMs == null) return recorded;
   const isSameProcess = status.runId === entry.runId;
   const isRecent = isAtLeast(position, rejection.requiredOffset);
-  // Unless the leader saw the primary's end, the primary may have accepted writes again.
-  if (isRecent && isSameProcess && lastSeen !== undefined) return null;
+  // Unless the leader saw the primary's end, a replica may have returned, and the primary accepted writes again.
+  const hasStayedAway = (each: ServerView): boolean =>
+    each === view.primary ||
+    view.wallMs - (each.status?.linkDownMs ?? 0) <= rejection.sinceMs + TIMING.secondMs;
+  if (isRecent && isSameProcess && (lastSeen !== undefined || view.servers.every(hasStayedAway))) return null;
   const hasKeptData = position === null ? status.linkDownMs === null && status.hasAof : isSameProcess;
   return isRecent || (hasKeptData && rejection.sinceMs - entry.behindSinceMs <= view.policy.maxLagMs)
     ? unknown("was lost when the primary began to reject writes")
@@ -163,7 +177,7 @@ function wasUnwatched({ mode, record, primary, evidence }: ClusterView, addr: st
 
 /** Whether a replica's link status proves that it caught up after the leader's last observation. */
 export function isProvenByLink(view: ClusterView, addr: string, status: ServerStatus): boolean {
-  const { evidence, policy } = view;
+  const { evidence } = view;
   const entry = evidence?.replicas[addr];
   // The replica may have caught up since it was excluded, which only the agents show if the leader was lost.
   const isExcluded = (entry?.exclusion ?? "syncing") !== "syncing";
@@ -176,14 +190,12 @@ export function isProvenByLink(view: ClusterView, addr: string, status: ServerSt
     id === undefined ||
     hasCurrentId(view, status) ||
     (id === NO_BACKLOG_ID && releasedId !== status.replicationId);
-  const sinceLossMs = view.nowMs - (view.primary?.respondedMs ?? view.nowMs);
   return (
     status.role !== "primary" &&
     status.hasBacklog &&
     hasSynced &&
     status.linkDownMs !== null &&
-    (disconnectedMs(view, status) ?? status.linkDownMs - sinceLossMs) <=
-      policy.maxDisconnectMs + TIMING.secondMs &&
+    wasConnected(view, status) &&
     isAtLeast(status.offset, required)
   );
 }

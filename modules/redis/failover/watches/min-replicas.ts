@@ -3,6 +3,7 @@ import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import type { ReplicationEvidence } from "../../../../coordinator/state/failover/model.js";
 import type { RedisDriver } from "../../client/driver.js";
 import { isAt } from "../strangers.js";
+import { isLive } from "../view.js";
 import type { ClusterView, LiveServer } from "../view.js";
 
 type Settings = NonNullable<ReplicationEvidence["minReplicas"]>;
@@ -25,15 +26,17 @@ export class MinReplicasReader {
     if (view.nowMs - this.#askedMs >= TIMING.settingsMs) void this.#read(driver, view.nowMs);
     if (this.#settings === undefined)
       return view.evidence?.runId === status.runId ? view.evidence.minReplicas : undefined;
-    // The leader cannot detach replicas that are not nodes. The gate accounts for silent nodes.
-    const silent = view.servers.filter(({ failure }) => failure?.kind === "silent");
-    const confirming = status.onlineReplicas.filter(
-      ({ addr, isActive }) => isActive && !silent.some((node) => isAt(node, addr)),
-    );
+    // The leader cannot detach replicas that are not nodes. The gate accounts for nodes that respond or are silent.
     const nodes = view.servers.filter(
-      ({ status: own }) => own?.source === primary.addr && (own.isLinkUp || own.isSyncing),
+      (each) => each !== primary && (isLive(each) || each.failure?.kind === "silent"),
     );
-    const count = this.#settings.count - Math.max(0, confirming.length - nodes.length);
+    const confirming = status.onlineReplicas.filter(({ isActive }) => isActive);
+    const unknown = confirming.filter(({ addr }) => !nodes.some((node) => isAt(node, addr)));
+    // Behind NAT, the primary lists a node under another address.
+    const unlisted = nodes
+      .filter(({ status: own }) => own?.source === primary.addr && (own.isLinkUp || own.isSyncing))
+      .filter((node) => !confirming.some(({ addr }) => isAt(node, addr)));
+    const count = this.#settings.count - Math.max(0, unknown.length - unlisted.length);
     return count > 0 ? { ...this.#settings, count } : undefined;
   }
 
