@@ -25,6 +25,8 @@ export type ProbeResult = Pick<
   | "unlinkedSinceMs"
   | "advancedMs"
   | "lastStatus"
+  | "wasRefused"
+  | "isRecovering"
 > & {
   /** For how long the process had responded without interruption, at `probedMs`. */
   readonly respondingMs: number;
@@ -40,6 +42,8 @@ export class Probe {
   /** The failed writes of this process that came before a full sync, which has replaced the damaged dataset. */
   #repairedWrites = 0;
   #outline = "";
+  /** The last series of failed probes, with less than `absentMs` between them. */
+  #trouble = { sinceMs: -Infinity, untilMs: -Infinity };
   /** The time since the last result for which the leader itself has put off the next probe. */
   #deferredMs = 0;
   #pending: Promise<void> | null = null;
@@ -189,6 +193,12 @@ export class Probe {
     const queriedMs = isUnqueried ? before.queriedMs : probedMs;
     this.#repairedWrites = repairedWrites(this.#repairedWrites, last, status);
     this.#outline = outlineOf(status);
+    const isNear = (atMs: number): boolean => atMs - this.#trouble.untilMs < TIMING.absentMs;
+    if (before.failure !== null && last?.runId === status.runId)
+      this.#trouble = {
+        sinceMs: isNear(before.probedMs) ? this.#trouble.sinceMs : before.probedMs,
+        untilMs: probedMs,
+      };
     this.#result = {
       status:
         this.#repairedWrites === 0
@@ -197,6 +207,7 @@ export class Probe {
       ip: this.driver.remoteIp,
       rewriteError: this.driver.rewriteError,
       lastStatus: status,
+      isRecovering: isNear(probedMs) && this.#trouble.untilMs - this.#trouble.sinceMs >= TIMING.absentMs,
       failure: null,
       isRejectingWrites,
       probedMs,
@@ -215,6 +226,8 @@ export class Probe {
       ...this.#result,
       status: null,
       failure,
+      wasRefused:
+        failure.kind === "refused" || (failure.kind === "silent" && this.#result.wasRefused === true),
       isRejectingWrites: false,
       detachedSinceMs: null,
     };

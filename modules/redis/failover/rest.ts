@@ -88,7 +88,7 @@ function isSteady(view: ClusterView, action: FailoverWait): boolean {
   const isSettled =
     action.reason === "settled" && action.problems.length === 0 && action.untilMs === undefined;
   if (view.mode !== "auto" || !isSettled || primary?.status == null || record === undefined) return false;
-  if (primary.mayBeIsolated === true) return false;
+  if (primary.mayBeIsolated === true || primary.isRecovering === true) return false;
   // What a new primary's AOF guarantees, and when a primary that cannot save is replaced, depend on the time.
   if (view.wallMs - record.end.atMs < TIMING.absentMs || primary.status.hasFailedToPersist) return false;
   const { replicationId } = primary.status;

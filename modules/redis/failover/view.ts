@@ -60,8 +60,12 @@ export type ServerView = {
   readonly ip?: string | undefined;
   /** The server has closed the connection of its last response in an orderly way, which a firewall does not. */
   readonly isClosedByServer?: boolean;
+  /** Its host has refused a connection since its last response. The host may have lost power after that. */
+  readonly wasRefused?: boolean;
   /** Its last response to this leader. */
   readonly lastStatus?: ServerStatus;
+  /** Its last response followed seconds in which it responded only now and then, or not at all. */
+  readonly isRecovering?: boolean;
   /** Why the last CONFIG REWRITE failed. */
   readonly rewriteError?: string | undefined;
   /** The server is a primary that rejects writes because it cannot persist them. */

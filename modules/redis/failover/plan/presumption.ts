@@ -10,8 +10,22 @@ export function presumedDeadAtMs(view: ClusterView, server: ServerView): number 
   if (presumeDeadAfterMs === "off") return Infinity;
   if (hasClosed(view, server) || isBehindFirewall(server)) return server.respondedMs + downAfterMs;
   const endedMs = server.agent?.endedMs ?? null;
-  if (endedMs === null || !hasVanishedWithAgent(view, server, endedMs)) return Infinity;
-  return Math.max(endedMs, server.respondedMs) + presumeDeadAfterMs;
+  const hasVanished = endedMs !== null && hasVanishedWithAgent(view, server, endedMs);
+  return !isLinked(view, server) && (hasVanished || hasExitedUnseen(view, server))
+    ? Math.max(endedMs ?? 0, server.respondedMs) + presumeDeadAfterMs
+    : Infinity;
+}
+
+/** The primary refuses connections, and no leader was there to see whether it closed the last ones or a firewall did. */
+function hasExitedUnseen({ primary, evidence }: ClusterView, server: ServerView): boolean {
+  return (
+    server === primary && isRefusing(server) && server.lastRunId === "" && evidence?.lastSeen === undefined
+  );
+}
+
+/** A host that shuts down refuses connections only until its power is off. */
+function isRefusing({ failure, wasRefused }: ServerView): boolean {
+  return failure?.kind === "refused" || wasRefused === true;
 }
 
 /** The server has shown that it exits or has restarted, or closed the leader's connection as its links ended. No firewall does that. */
@@ -23,8 +37,7 @@ export function hasClosed(view: ClusterView, server: ServerView): boolean {
   if (isRecorded || hasRestartedFenced(view, server) || lastStatus?.isShuttingDown === true) return true;
   // If the links had ended long before, or never existed, refused connections must confirm the exit.
   const sinceMs = Math.max(...linkEndsMs(view)) - probedMs;
-  const haveLinksEnded =
-    sinceMs < -TIMING.absentMs ? failure?.kind === "refused" : sinceMs <= TIMING.absentMs;
+  const haveLinksEnded = sinceMs < -TIMING.absentMs ? isRefusing(server) : sinceMs <= TIMING.absentMs;
   return isClosedByServer === true && haveLinksEnded;
 }
 
@@ -54,9 +67,8 @@ function isLinked({ servers }: ClusterView, { addr }: ServerView): boolean {
  */
 function hasVanishedWithAgent(view: ClusterView, server: ServerView, endedMs: number): boolean {
   if (lastResponseMs(view, server) > endedMs + TIMING.absentMs / 2) return false;
-  if (isLinked(view, server)) return false;
   const endsMs = linkEndsMs(view);
-  if (endsMs.length === 0) return server.failure?.kind === "refused";
+  if (endsMs.length === 0) return isRefusing(server);
   // A stalled coordinator notices the end of the stream late, and a replica that sends nothing the end of its link.
   return [endedMs, server.agent?.sentMs ?? endedMs].some((atMs) =>
     endsMs.some((endMs) => Math.abs(endMs - atMs) <= TIMING.absentMs),

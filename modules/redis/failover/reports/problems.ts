@@ -105,9 +105,12 @@ export function outageProblems(name: string, view: ClusterView | null): readonly
     const message = `No replica has acknowledged writes of the primary ${primary.addr} for 2s, so other hosts may not reach it`;
     return [{ severity: "warning", isFallback: true, message, hint }];
   }
-  if (primary === undefined || isHeldByOperator(view, primary) || isServing(view, primary)) return [];
-  if (primary.isolation === undefined && nowMs - (primary.writableMs ?? -Infinity) < TIMING.absentMs)
-    return [];
+  if (primary === undefined || isHeldByOperator(view, primary)) return [];
+  const silenceMs = nowMs - (primary.writableMs ?? -Infinity);
+  if (isServing(view, primary) || (primary.isolation === undefined && silenceMs < TIMING.absentMs)) {
+    const message = `The primary ${primary.addr} has failed to respond to the leader in the last seconds, so writes may still fail`;
+    return primary.isRecovering === true ? [{ severity: "warning", isFallback: true, message, hint }] : [];
+  }
   if (primary.status?.role === "fenced") return [{ isFallback: true, ...fencedPrimary(name, primary.addr) }];
   // A server that rejects only clusterduck's login may still serve its clients.
   const message =

@@ -26,7 +26,15 @@ export class FlappingWatch {
     const times = { nowMs, downAfterMs: policy.downAfterMs };
     if (primary.addr !== this.#addr) this.#rejecting = this.#unseen = undefined;
     this.#addr = primary.addr;
-    this.#rejecting = followRejections(this.#rejecting, primary, evidence?.minReplicas?.maxLagMs, times);
+    // Without a replica that tries to connect, the link is not why the primary rejects writes.
+    const isAwaited =
+      this.#rejecting?.isFlapping === true || servers.some(({ status }) => status?.source === primary.addr);
+    this.#rejecting = followRejections(
+      this.#rejecting,
+      primary,
+      isAwaited ? evidence?.minReplicas?.maxLagMs : undefined,
+      times,
+    );
     this.#unseen = followSilences(this.#unseen, primary, times);
     // Without a replica that may replace it, the primary stays, because it still accepts some writes.
     const hasSuccessor = servers
@@ -40,6 +48,8 @@ export class FlappingWatch {
       ...primary,
       isolation: { sinceMs: outage.sinceMs, untilMs: nowMs, symptom: "had an unstable link" },
       status: null,
+      // As behind a blocked port, the replicas are not at fault for the time since.
+      writableMs: primary.writableMs && Math.min(primary.writableMs, outage.sinceMs),
       failure: { kind: "silent", message: "its link is unstable" },
     };
   }

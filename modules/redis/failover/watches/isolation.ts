@@ -27,6 +27,8 @@ type Suspicion = {
   clearedMs: number;
   /** The period in which most coordinators on other hosts could not connect. */
   isolation?: ServerView["isolation"];
+  /** When the first round of that period began, or else the suspicion. */
+  foundMs: number;
 };
 
 export class IsolationWatch {
@@ -59,7 +61,7 @@ export class IsolationWatch {
       return primary;
     }
     // The host may be lost. Only a later report shows that its agent is overloaded, or that its link flaps.
-    const suspectedMs = this.#suspicion?.addr === addr ? this.#suspicion.sinceMs : Infinity;
+    const suspectedMs = this.#suspicion?.addr === addr ? this.#suspicion.foundMs : Infinity;
     const { status, agent } = primary;
     if (status === null && !isFreshAt(nowMs, agent) && (agent?.reportedMs ?? 0) <= suspectedMs)
       return primary;
@@ -67,6 +69,7 @@ export class IsolationWatch {
       this.#suspicion = {
         addr,
         sinceMs: nowMs,
+        foundMs: nowMs,
         askedMs: -Infinity,
         clearedMs: -Infinity,
       };
@@ -125,6 +128,7 @@ export class IsolationWatch {
       servers.some(({ addr, failure }) => addr === suspicion.addr && failure === "unreachable"),
     );
     if (2 * failures.length > remote.length) {
+      if (suspicion.isolation === undefined) suspicion.foundMs = startedMs;
       suspicion.isolation = {
         sinceMs: suspicion.isolation?.sinceMs ?? onsetMs,
         untilMs: clock.monotonicMs(),
@@ -153,7 +157,7 @@ function isBusy({ agent }: ServerView, nowMs: number): boolean {
 
 /** The primary responds to its agent or to the leader, but keeps no replica in sync. */
 function worksAlone(
-  { status, agent }: ServerView,
+  { status, agent, isRecovering }: ServerView,
   evidence: ReplicationEvidence | undefined,
   nowMs: number,
 ): boolean {
@@ -162,5 +166,6 @@ function worksAlone(
   const isAnyInSync = Object.values(evidence?.replicas ?? {}).some(
     ({ exclusion, behindSinceMs }) => exclusion === null && behindSinceMs === null,
   );
-  return status.activeReplicas === 0 || !isAnyInSync;
+  // After a stall, Redis takes the acknowledgements that were waiting for new ones.
+  return status.activeReplicas === 0 || !isAnyInSync || isRecovering === true;
 }
