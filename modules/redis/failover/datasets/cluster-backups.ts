@@ -131,7 +131,8 @@ export class ClusterBackups {
     const message = [backupLimitReason(view, server) ?? [], reason].flat().join("; ");
     logger.error("failover.backup_failed", { cluster: view.name, addr, message });
     const failures = attempts.failures + 1;
-    const waitMs = backoffMs(DATASET_BACKOFF, failures);
+    // With `min-replicas-to-write`, the clients wait for this replica.
+    const waitMs = backoffMs(DATASET_BACKOFF, view.evidence?.rejection === undefined ? failures : 1);
     const problem = failedAttempt(divergedDataset(view, server, message), clock.wallMs(), waitMs);
     observer.noteAttempt(addr, { failures, retryAtMs: clock.monotonicMs() + waitMs, problem });
     this.#failedUnder.set(addr, view.policy);

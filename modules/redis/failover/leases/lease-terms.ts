@@ -38,10 +38,13 @@ export function nextTerms(view: ClusterView, term: number): CommittedTerms {
     const { addr, status, failure, unlinkedSinceMs, isClosedByServer } = server;
     // A firewall refuses connections too.
     const hasExited = failure?.kind === "refused" && (isClosedByServer || hasProcessExited(view, server));
+    const mayBeEligible =
+      evidence?.replicas[addr]?.exclusion === null ||
+      (status === null && nowMs - server.probedMs < policy.maxLagMs);
     return (
       (status?.isLinkUp === true && status.replicationId === primary?.status?.replicationId) ||
       (status?.source === primary?.addr && nowMs - (unlinkedSinceMs ?? nowMs) < policy.maxDisconnectMs) ||
-      (before?.watched[addr] !== undefined && !hasExited && evidence?.replicas[addr]?.exclusion === null)
+      (before?.watched[addr] !== undefined && !hasExited && mayBeEligible)
     );
   };
   const wanted = wantedTerms(view, primary?.addr ?? "", staysWatched);

@@ -291,6 +291,7 @@ export class Leases {
     node: { cluster, addr },
     state: fencing,
     isObserved: isOnlyObserved,
+    liveness,
   }: GuardedNode): "grant" | "refuse" | "ignore" {
     const { state } = this.#options.replica;
     // The other tool may promote any node without notice. That is no reason to predict a fence.
@@ -308,8 +309,10 @@ export class Leases {
     }
     // No primary is recorded, or an earlier leader began a failover whose progress is still unknown.
     if (record === undefined || failoverInProgress(state, cluster) !== undefined) return "ignore";
-    // Outside a transfer a fenced primary gets no lease, because another node may be promoted instead.
-    if (addr === record.to) return fencing === "leading" || fencing === "unable" ? "grant" : "ignore";
+    // Outside a transfer a primary that is fenced or has exited gets no lease, because another node may be promoted instead.
+    const hasExited = liveness?.activity === "gone" && liveness.isProcessVisible;
+    if (addr === record.to)
+      return (fencing === "leading" || fencing === "unable") && !hasExited ? "grant" : "ignore";
     return mayPredateRestore(state, record) ? "ignore" : "refuse";
   }
 }

@@ -1,5 +1,6 @@
 /** Takes a chosen server through the gate: each way in which the gate is closed has one step that opens it. */
 import { assertNever } from "../../../../common/errors.js";
+import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import { clear } from "../../safety/gate.js";
 import type { Blocked, Clearance } from "../../safety/gate.js";
 import type { ServerStatus } from "../../../../common/redis/status.js";
@@ -124,10 +125,20 @@ function planOpening(view: ClusterView, choice: PrimaryChoice, blocked: Blocked)
     case "unwatched":
       return planWitness(view) ?? wait("blocked", unwatchedTarget(view, blocked.addr, choice.addr));
     case "expiring":
-      return planExpiry(view, choice, blocked);
+      return (isOrderLost(view, blocked) ? planWitness(view) : null) ?? planExpiry(view, choice, blocked);
     default:
       return assertNever(blocked);
   }
+}
+
+/** The agent reports, but does not carry out the order to fence. */
+function isOrderLost(
+  { nowMs, withheldSinceMs }: ClusterView,
+  { untilMs, detach }: Extract<Blocked, { kind: "expiring" }>,
+): boolean {
+  return (
+    untilMs === Infinity && detach.length === 0 && nowMs - (withheldSinceMs ?? nowMs) >= TIMING.commandMs
+  );
 }
 
 /** The agent would notice that a watched replica follows the target. That replica's dataset needs a backup first. */

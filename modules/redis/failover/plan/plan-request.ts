@@ -83,6 +83,14 @@ function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): 
       describeLead(ahead, own),
       `Promote ${ahead.addr}, or accept the loss of its newer writes and repeat the command with --force`,
     );
+  // The operator has asked for a switchover, and cannot have accepted a loss yet.
+  const hasJustFailed =
+    view.mode === "auto" && view.nowMs - (view.primary?.writableMs ?? -Infinity) < TIMING.secondMs;
+  if (hasJustFailed && own.shortfall?.isKnown === true && !isForced && view.inProgress === undefined)
+    return refuse(
+      `the primary has just failed, and ${addr} ${own.shortfall.text}`,
+      "To accept that loss, repeat the command",
+    );
   return planPromotion(view, choice, isForced);
 }
 
