@@ -81,8 +81,9 @@ export function dataWaitFor(view: ClusterView, primary: ServerView, best: Primar
   if (shortfall?.isKnown === true) return waitFor(Infinity);
   // An earlier leader has waited already.
   if (wasChosen(view, best.server)) return null;
-  // Hosts that have lost power together do not return together.
-  const sinceMs = Math.max(lostMs(view, primary), nowMs - best.server.status.uptimeMs);
+  // Hosts that have lost power together do not return together. Only the first return counts, or restarts would prolong the wait.
+  const firstStartMs = nowMs - Math.max(...candidatesOf(view).map(({ server }) => server.status.uptimeMs));
+  const sinceMs = Math.max(lostMs(view, primary), firstStartMs);
   return waitFor(policy.waitForPrimaryMs ?? longWaitMs(view), sinceMs);
 }
 
