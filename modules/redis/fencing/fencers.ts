@@ -100,30 +100,21 @@ export class Fencers {
     for (const key of this.#ceded) wanted.delete(key);
     this.#assigned = wanted;
     for (const [key, { node, fencer, upstream, stopping }] of new Map(this.#entries)) {
-      // After a rename, the server is the same process, with the same permit and the same primary.
-      const [nextKey = key, next] = wanted.has(key)
-        ? [key, wanted.get(key)]
-        : ([...wanted].find(
-            ([other, each]) => each.node.addr === node.node.addr && !this.#entries.has(other),
-          ) ?? []);
+      const nextKey = wanted.has(key) ? key : (this.#renamedKey(node) ?? key);
+      const next = wanted.get(nextKey);
       const isSameMode = next !== undefined && (next.guard === undefined) === (node.guard === undefined);
-      if (
-        isSameMode &&
-        nextKey === key &&
-        next.epoch === node.epoch &&
-        isDeepStrictEqual(next.checks, node.checks)
-      )
-        continue;
+      const isSame = isSameMode && next.epoch === node.epoch && isDeepStrictEqual(next.checks, node.checks);
+      if (isSame && nextKey === key) continue;
       stopping.abort();
       this.#entries.delete(key);
-      const memory = this.#memoryStoreFor(key);
-      if (isSameMode && nextKey !== key) {
-        this.#memories.delete(nextKey);
-        this.#memoryStoreFor(nextKey).update(memory.read());
-      }
-      if (isSameMode) this.#start(nextKey, next, { fencer, upstream });
+      // After a rename, the server is the same process, with the same permit and the same primary.
+      if (nextKey !== key) this.#memories.set(nextKey, this.#memoryStoreFor(key).read());
       // Roles may change while the server is not fenced, and its terms would be outdated when it is assigned again.
-      if (!isSameMode || nextKey !== key) memory.update({ terms: undefined, isOnThisHost: undefined });
+      for (const each of new Set([key, nextKey]))
+        if (each !== nextKey || !isSameMode)
+          this.#memoryStoreFor(each).update({ terms: undefined, isOnThisHost: undefined });
+      if (hasResumableFence(this.#memories.get(nextKey))) this.#savedFences.add(nextKey);
+      if (next !== undefined) this.#start(nextKey, next, isSameMode ? { fencer, upstream } : {});
     }
     for (const [key, node] of wanted) {
       const { fencer } = this.#entries.get(key) ?? this.#start(key, node);
@@ -249,6 +240,11 @@ export class Fencers {
   /** Stops all fencers. Do not call `assign` afterwards. */
   close(): void {
     for (const { stopping } of this.#entries.values()) stopping.abort();
+  }
+
+  /** The new key of a server that is now assigned in another cluster. */
+  #renamedKey({ node: { addr } }: ScheduledNode): NodeKey | undefined {
+    return [...this.#assigned].find(([key, { node }]) => node.addr === addr && !this.#entries.has(key))?.[0];
   }
 
   get #hasLeader(): boolean {
