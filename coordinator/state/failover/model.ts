@@ -131,9 +131,9 @@ export type ReplicationEvidence = {
   readonly keys: number;
   /** Replicas of this primary process, by address. They hold no writes of their own. */
   readonly replicas: Readonly<Record<string, ReplicaEvidence>>;
-  /** The servers that had been out of sync for longer than `max_disconnect` at the primary's last write. Absent if there are none. */
+  /** The servers that have been out of sync for longer than `max_disconnect`. Absent if there are none. */
   readonly outdated?: readonly string[];
-  /** The offset `max_lag` before the primary's last write. It is committed rarely, and absent in older records. */
+  /** A server below this offset lacks writes that are older than `max_lag`. It is committed rarely, and may be absent. */
   readonly overdueOffset?: number;
   /** The primary accepts writes only while `count` nodes have acknowledged within `maxLagMs` (`min-replicas-to-write`). */
   readonly minReplicas?: { readonly count: number; readonly maxLagMs: number };
@@ -178,6 +178,8 @@ export type ReplicaEvidence = {
   readonly behindSinceMs: number | null;
   /** Why automatic failover must not promote it, or null. `syncing`: its first sync is allowed but not complete. */
   readonly exclusion: "syncing" | "lagging" | "disconnected" | "restarted" | null;
+  /** While `lagging`: the leader has seen it lag with its link up, so progress is no sign that it has caught up. */
+  readonly isSlow?: true;
   /** While `syncing`: the replication ID of the dataset that the sync may overwrite. */
   readonly releasedId?: string;
 };

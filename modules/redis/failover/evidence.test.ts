@@ -228,7 +228,7 @@ test("a replica that had flushed its data does not claim the old writes after it
   assert.equal(surplusOfFormerPrimary({ keys: 0, hasBacklog: false }), null);
 });
 
-test("a replica does not become outdated while nothing is written", () => {
+test("the committed evidence proves a missed write, however short the burst and however long the idle time before it", () => {
   const { state, watch } = leader();
   watch(10, IN_SYNC);
   const { offset } = state;
@@ -237,12 +237,24 @@ test("a replica does not become outdated while nothing is written", () => {
     watch(60, () => null, { bytesPerSecond: 0 }),
     "disconnected",
   );
-  assert.equal(state.committed.outdated, undefined);
   assert.ok(state.committed.overdueOffset <= offset);
 
-  watch(10, () => null);
-  assert.deepEqual(state.committed.outdated, ["b:1"]);
+  watch(1, () => null);
+  watch(10, () => null, { bytesPerSecond: 0 });
   assert.ok(state.committed.overdueOffset > offset);
+});
+
+test("a replica that keeps lagging is recorded as slow, without further commits", () => {
+  const { state, watch } = leader();
+  const halfSpeed = (offset) => ({ isLinkUp: true, offset: 1_000 + offset / 2 });
+  watch(10, IN_SYNC);
+  watch(60, halfSpeed);
+  const { commits } = state;
+
+  watch(600, halfSpeed);
+
+  assert.equal(state.committed.replicas["b:1"].isSlow, true);
+  assert.equal(state.commits, commits);
 });
 
 test("the time in which the primary was stalled does not make a replica outdated", () => {

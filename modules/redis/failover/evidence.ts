@@ -55,9 +55,6 @@ export class EvidenceTracker {
   /** Since when each server has been out of sync, Unix milliseconds, and the primary's offset then. */
   readonly #unsynced = new Map<string, { readonly sinceMs: number; readonly offset: number }>();
   #seenWallMs = 0;
-  /** When the primary's last write was seen, Unix milliseconds, and the offset `max_lag` before that. */
-  #writtenWallMs = 0;
-  #overdueOffset: number | undefined;
   #syncsEveryWrite = false;
   #keysNotHalvedAtMs = 0;
 
@@ -74,7 +71,7 @@ export class EvidenceTracker {
     const { primary, replicas, policy, nowMs, wallMs, term } = observation;
     const before = this.#evidence;
     const isSameProcess = before?.runId === primary.runId;
-    if (!isSameProcess) [this.#samples, this.#overdueOffset] = [[], undefined];
+    if (!isSameProcess) this.#samples = [];
     const lineage = { history: epochsOf(primary, before?.history ?? [], isSameProcess), keys: primary.keys };
     const entries = replicas.flatMap(({ addr, status }) => {
       const earlier = isSameProcess ? before.replicas[addr] : undefined;
@@ -84,20 +81,18 @@ export class EvidenceTracker {
     });
     const known = Object.fromEntries(entries);
     const rejection = this.#rejection(isSameProcess ? before.rejection : undefined, observation);
-    this.#addSample(primary, policy, nowMs, wallMs);
     const overdueOffset =
-      rejection?.requiredOffset ?? this.#overdueOffset ?? (isSameProcess ? before.overdueOffset : 0) ?? 0;
+      this.#sampleAt(nowMs - policy.maxLagMs)?.writtenOffset ??
+      (isSameProcess ? before.overdueOffset : undefined);
     const outdated = replicas
       .map(({ addr }) => addr)
-      .filter((addr) =>
-        this.#isOutdated(addr, known[addr], observation, rejection?.sinceMs ?? this.#writtenWallMs),
-      );
+      .filter((addr) => this.#isOutdated(addr, known[addr], observation, rejection?.sinceMs ?? wallMs));
     this.#evidence = {
       runId: primary.runId,
       term,
       ...lineage,
       replicas: known,
-      overdueOffset,
+      ...(overdueOffset !== undefined && { overdueOffset }),
       ...(outdated.length > 0 && { outdated }),
       ...(observation.minReplicas && { minReplicas: observation.minReplicas }),
       ...(rejection && { rejection }),
@@ -105,6 +100,7 @@ export class EvidenceTracker {
         agentAbsentAtMs: before?.agentAbsentAtMs ?? Math.round(wallMs),
       }),
     };
+    this.#addSample(primary, policy, nowMs, wallMs);
     this.#syncsEveryWrite = observation.syncsEveryWrite === true;
   }
 
@@ -229,9 +225,6 @@ export class EvidenceTracker {
     });
     while ((this.#samples[1]?.atMs ?? atMs) <= atMs - maxLagMs) this.#samples.shift();
     this.#seenWallMs = wallMs;
-    if (isIdle && primary.hasBacklog) return;
-    this.#writtenWallMs = wallMs;
-    this.#overdueOffset = this.#sampleAt(atMs - maxLagMs)?.writtenOffset;
   }
 
   /** The updated evidence about one replica. Undefined if it has not completed a sync from this primary. */
@@ -255,7 +248,9 @@ export class EvidenceTracker {
       // Without older samples, a small lag cannot be distinguished from a large one.
       if (settled === undefined) return known ?? { runId, behindSinceMs: null, exclusion: "syncing" };
       const wasExcluded = oldestRequired === undefined && known?.exclusion !== null;
-      return { runId, behindSinceMs, exclusion: isLagging || wasExcluded ? "lagging" : null };
+      return isLagging || wasExcluded
+        ? { runId, behindSinceMs, exclusion: "lagging", isSlow: true }
+        : { runId, behindSinceMs, exclusion: null };
     }
     if (known?.exclusion !== null) return known;
     if (status !== null && status.runId !== known.runId)
@@ -286,12 +281,12 @@ export class EvidenceTracker {
     };
   }
 
-  /** @param writtenMs When the primary last took a write, Unix milliseconds. A replica does not age after that. */
+  /** @param writableMs When the primary last accepted writes, Unix milliseconds. */
   #isOutdated(
     addr: string,
     entry: ReplicaEvidence | undefined,
     { primary, policy, wallMs }: ReplicationObservation,
-    writtenMs: number,
+    writableMs: number,
   ): boolean {
     if (entry?.exclusion === null && entry.behindSinceMs === null) {
       this.#unsynced.delete(addr);
@@ -303,7 +298,7 @@ export class EvidenceTracker {
     this.#unsynced.set(addr, start);
     if (entry?.exclusion === null) return false;
     return (
-      this.#evidence?.outdated?.includes(addr) === true || writtenMs - start.sinceMs > policy.maxDisconnectMs
+      this.#evidence?.outdated?.includes(addr) === true || writableMs - start.sinceMs > policy.maxDisconnectMs
     );
   }
 

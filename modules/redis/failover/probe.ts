@@ -43,7 +43,7 @@ export class Probe {
   #repairedWrites = 0;
   #outline = "";
   /** The last series of failed probes, with less than `absentMs` between them. */
-  #trouble = { sinceMs: -Infinity, untilMs: -Infinity };
+  readonly #trouble = { sinceMs: -Infinity, untilMs: -Infinity };
   /** The time since the last result for which the leader itself has put off the next probe. */
   #deferredMs = 0;
   #pending: Promise<void> | null = null;
@@ -170,7 +170,7 @@ export class Probe {
     } catch (thrown) {
       const cause = driverCause(thrown);
       const isLogin = isLoginFailure(findingOfError(cause));
-      this.#fail({ kind: kindOf(thrown), message: messageOf(cause), isLogin });
+      this.#fail({ kind: kindOf(thrown), message: messageOf(cause), isLogin }, isConnectionRefused(cause));
     } finally {
       this.#pending = null;
     }
@@ -193,12 +193,8 @@ export class Probe {
     const queriedMs = isUnqueried ? before.queriedMs : probedMs;
     this.#repairedWrites = repairedWrites(this.#repairedWrites, last, status);
     this.#outline = outlineOf(status);
-    const isNear = (atMs: number): boolean => atMs - this.#trouble.untilMs < TIMING.absentMs;
-    if (before.failure !== null && last?.runId === status.runId)
-      this.#trouble = {
-        sinceMs: isNear(before.probedMs) ? this.#trouble.sinceMs : before.probedMs,
-        untilMs: probedMs,
-      };
+    if (before.failure !== null) this.#trouble.untilMs = last?.runId === status.runId ? probedMs : -Infinity;
+    const { sinceMs, untilMs } = this.#trouble;
     this.#result = {
       status:
         this.#repairedWrites === 0
@@ -207,7 +203,7 @@ export class Probe {
       ip: this.driver.remoteIp,
       rewriteError: this.driver.rewriteError,
       lastStatus: status,
-      isRecovering: isNear(probedMs) && this.#trouble.untilMs - this.#trouble.sinceMs >= TIMING.absentMs,
+      isRecovering: probedMs - untilMs < TIMING.absentMs && untilMs - sinceMs >= TIMING.absentMs,
       failure: null,
       isRejectingWrites,
       probedMs,
@@ -221,13 +217,16 @@ export class Probe {
     if (before.failure?.kind === "silent") this.#onLateResult();
   }
 
-  #fail(failure: ProbeFailure): void {
+  #fail(failure: ProbeFailure, isRefused = false): void {
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#result.failure === null && nowMs - this.#trouble.untilMs >= TIMING.absentMs)
+      this.#trouble.sinceMs = nowMs;
     this.#result = {
       ...this.#result,
       status: null,
       failure,
       wasRefused:
-        failure.kind === "refused" || (failure.kind === "silent" && this.#result.wasRefused === true),
+        isRefused || (this.#result.wasRefused === true && ["silent", "refused"].includes(failure.kind)),
       isRejectingWrites: false,
       detachedSinceMs: null,
     };

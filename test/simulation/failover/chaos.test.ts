@@ -239,6 +239,7 @@ const REGRESSIONS = {
   "a primary that had lost power is isolated just after its return": "3660109",
   "status is asked between two gaps of a flapping link": "3801178",
   "status is asked just after a script, behind a blocked port": "3800517",
+  "only another coordinator reaches a replica of the former primary": "3822673",
   "the best server restarts again during the wait for data": "3821673",
 };
 

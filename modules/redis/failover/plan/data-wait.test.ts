@@ -261,3 +261,49 @@ test("a replica that lacks writes from before the leader's first sample is of un
   assert.match(after(29_000, 699), /b:1 lacks writes of unknown age/);
   assert.equal(after(30_000, 699), "begin b:1");
 });
+
+test("progress does not excuse a replica that was seen to be slow, or whose link has ended", () => {
+  const after = (entry, status) =>
+    planned([exited(600_000), fenced("b:1", { offset: 900, ...status })], {
+      evidence: {
+        ...recorded({ behindSinceMs: 1, exclusion: "lagging", ...entry }).evidence,
+        lastSeen: undefined,
+        overdueOffset: 500,
+      },
+    });
+
+  assert.equal(after({}, { linkDownMs: 600_000 }), "begin b:1");
+  assert.match(after({ isSlow: true }, { linkDownMs: 600_000 }), /no replica is eligible/);
+  assert.match(after({}, { linkDownMs: 700_000 }), /no replica is eligible/);
+});
+
+test("the wait after a power cut counts from the first return, not from a server that stayed up or a later restart", () => {
+  const best = (uptimeMs) => fenced("b:1", { ...fromRdb(500), uptimeMs });
+  const other = (data, uptimeMs) => fenced("c:1", { ...data, uptimeMs });
+
+  assert.match(
+    planned([exited(300_000), best(1_000), other(EMPTY, 900_000)], UNSEEN),
+    /waits for the primary until/,
+  );
+  assert.equal(planned([exited(300_000), best(1_000), other(fromRdb(400), 30_000)], UNSEEN), "begin b:1");
+});
+
+test("a primary that refuses a new leader is presumed dead only if it lost its agent just before", () => {
+  const after = (agentLostAgoMs) => {
+    const watchedMs = NOW_MS - 20_000;
+    const endedMs = watchedMs - agentLostAgoMs;
+    const agent =
+      agentLostAgoMs === null
+        ? null
+        : anAgent({ runId: "run", state: "unable", reportedMs: endedMs, endedMs });
+    const primary = aServer("a:1", null, { agent, watchedMs, respondedMs: watchedMs, wasRefused: true });
+    return planned([primary, { ...fenced("b:1", { linkDownMs: 20_000 }), detachedSinceMs: 0 }], {
+      ...UNSEEN,
+      withheldSinceMs: 0,
+    });
+  };
+
+  assert.equal(after(5_000), "begin b:1");
+  assert.match(after(60_000), /may still accept writes/);
+  assert.match(after(null), /may still accept writes/);
+});

@@ -81,9 +81,11 @@ export function dataWaitFor(view: ClusterView, primary: ServerView, best: Primar
   if (shortfall?.isKnown === true) return waitFor(Infinity);
   // An earlier leader has waited already.
   if (wasChosen(view, best.server)) return null;
-  // Hosts that have lost power together do not return together. Only the first return counts, or restarts would prolong the wait.
-  const firstStartMs = nowMs - Math.max(...candidatesOf(view).map(({ server }) => server.status.uptimeMs));
-  const sinceMs = Math.max(lostMs(view, primary), firstStartMs);
+  // Hosts that have lost power together do not return together. The first usable server starts the wait.
+  const uptimesMs = candidatesOf(view)
+    .filter((each) => each === best || (each.shortfall?.isKnown !== true && mayBePrimary(each.server)))
+    .map(({ server }) => server.status.uptimeMs);
+  const sinceMs = Math.max(lostMs(view, primary), nowMs - Math.max(...uptimesMs));
   return waitFor(policy.waitForPrimaryMs ?? longWaitMs(view), sinceMs);
 }
 

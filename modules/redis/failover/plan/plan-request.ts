@@ -84,8 +84,8 @@ function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): 
       `Promote ${ahead.addr}, or accept the loss of its newer writes and repeat the command with --force`,
     );
   // The operator has asked for a switchover, and cannot have accepted a loss yet.
-  const hasJustFailed =
-    view.mode === "auto" && view.nowMs - (view.primary?.writableMs ?? -Infinity) < TIMING.secondMs;
+  const servedMs = Math.min(view.primary?.writableMs ?? -Infinity, view.primary?.probedMs ?? -Infinity);
+  const hasJustFailed = view.mode === "auto" && view.nowMs - servedMs < TIMING.secondMs;
   if (hasJustFailed && own.shortfall?.isKnown === true && !isForced && view.inProgress === undefined)
     return refuse(
       `the primary has just failed, and ${addr} ${own.shortfall.text}`,

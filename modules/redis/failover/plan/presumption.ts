@@ -16,11 +16,15 @@ export function presumedDeadAtMs(view: ClusterView, server: ServerView): number 
     : Infinity;
 }
 
-/** The primary refuses connections, and no leader was there to see whether it closed the last ones or a firewall did. */
+/**
+ * The primary refuses connections, and lost its agent just before this leader took over. So no leader could switch over,
+ * or see whether Redis closed the last connections or a firewall did.
+ */
 function hasExitedUnseen({ primary, evidence }: ClusterView, server: ServerView): boolean {
-  return (
-    server === primary && isRefusing(server) && server.lastRunId === "" && evidence?.lastSeen === undefined
-  );
+  const { agent, lastRunId, watchedMs } = server;
+  const isUnseen = server === primary && lastRunId === "" && evidence?.lastSeen === undefined;
+  const agentLostMs = agent?.endedMs ?? agent?.reportedMs ?? -Infinity;
+  return isUnseen && isRefusing(server) && watchedMs - agentLostMs < TIMING.restartMs;
 }
 
 /** A host that shuts down refuses connections only until its power is off. */

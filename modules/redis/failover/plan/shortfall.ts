@@ -58,35 +58,46 @@ export function replicaShortfall(view: ClusterView, { addr, status }: LiveServer
   const holder = { addr, status, position };
   const shortfall =
     shortfallAtRejection(view, holder, recordedShortfall(view, holder)) ?? unwatched ?? unsampled;
-  return shortfall !== null && isKnownTooOld(view, holder) ? known(shortfall.text) : shortfall;
+  if (shortfall === null) return null;
+  if (mayBeRecent(view, holder)) return unknown(shortfall.text);
+  const isBeyondDoubt =
+    (position === null && isEmptied(view, status)) || view.evidence?.outdated?.includes(addr) === true;
+  return isBeyondDoubt ? known(shortfall.text) : shortfall;
 }
 
-/** A record can be stale, or about a replica that the leader could not see. So the replica's own offset outranks it. */
-function isKnownTooOld(view: ClusterView, { addr, status, position }: Holder): boolean {
-  const { overdueOffset, outdated } = view.evidence ?? {};
-  if (position !== null && overdueOffset !== undefined && hasCurrentId(view, status))
-    return position < overdueOffset;
-  return outdated?.includes(addr) === true || (position === null && isEmptied(view, status));
+/**
+ * The leader also excludes a replica that it cannot see, or that is away from an idle primary. Such a replica has every
+ * write that is known to be overdue. If no leader saw the end, its link must have lasted too.
+ */
+function mayBeRecent(view: ClusterView, { addr, status, position }: Holder): boolean {
+  const { overdueOffset, lastSeen, replicas } = view.evidence ?? {};
+  if (overdueOffset === undefined || replicas?.[addr]?.isSlow === true || !hasCurrentId(view, status))
+    return false;
+  const offset = Math.max(overdueOffset, lastSeen?.requiredOffset ?? lastSeen?.firstOffset ?? 0);
+  return (
+    isAtLeast(position, offset) &&
+    (lastSeen !== undefined || (status.linkDownMs !== null && wasConnected(view, status)))
+  );
 }
 
 function recordedShortfall(view: ClusterView, { addr, status, position }: Holder): Shortfall | null {
   const { evidence, policy } = view;
   if (evidence === undefined) return unknown("was not seen in sync with the primary");
   const entry = evidence.replicas[addr];
-  const disconnected = `was disconnected for more than ${formatDuration(policy.maxDisconnectMs)} (max_disconnect)`;
-  // An exclusion also counts the time in which nothing was written. Older records have nothing better.
-  const excluded = evidence.overdueOffset === undefined ? known : unknown;
+  const disconnected = known(
+    `was disconnected for more than ${formatDuration(policy.maxDisconnectMs)} (max_disconnect)`,
+  );
   if (entry === undefined || entry.exclusion === "syncing")
     return unknown("has not completed a sync from the primary");
   if (entry.exclusion === "lagging")
-    return excluded(`lagged by more than ${formatDuration(policy.maxLagMs)} (max_lag)`);
-  if (entry.exclusion === "disconnected") return excluded(disconnected);
+    return known(`lagged by more than ${formatDuration(policy.maxLagMs)} (max_lag)`);
+  if (entry.exclusion === "disconnected") return disconnected;
   const isSameProcess = status.runId === entry.runId;
   if (position === null && (isSameProcess || status.linkDownMs !== null))
     return status.role === "replica" && status.source !== view.primary?.addr
       ? known(`replicates from ${status.source}`)
       : known("has copied a dataset that is not the primary's");
-  if (isSameProcess) return wasConnected(view, status) ? null : known(disconnected);
+  if (isSameProcess) return wasConnected(view, status) ? null : disconnected;
   // The process has had no link, so the primary must have stopped before its start. Redis rounds its uptime.
   const overlapMs = status.uptimeMs - (view.nowMs - (view.primary?.writableMs ?? -Infinity));
   const wasInSync =

@@ -166,6 +166,6 @@ function worksAlone(
   const isAnyInSync = Object.values(evidence?.replicas ?? {}).some(
     ({ exclusion, behindSinceMs }) => exclusion === null && behindSinceMs === null,
   );
-  // After a stall, Redis takes the acknowledgements that were waiting for new ones.
+  // After a stall, Redis reads old acknowledgements from its sockets, and reports those replicas as active.
   return status.activeReplicas === 0 || !isAnyInSync || isRecovering === true;
 }
