@@ -240,6 +240,10 @@ const REGRESSIONS = {
   "status is asked between two gaps of a flapping link": "3801178",
   "status is asked just after a script, behind a blocked port": "3800517",
   "only another coordinator reaches a replica of the former primary": "3822673",
+  "status is asked just after all hosts wake, and a new leader is behind a blocked port": "3910953",
+  "status is asked just after the promotion of a server behind a blocked port": "3821205",
+  "the last replica of a primary behind a blocked port is removed": "3910567",
+  "a single server behind a blocked port gets a leader on its own host": "3821732",
   "the best server restarts again during the wait for data": "3821673",
 };
 

@@ -97,12 +97,8 @@ export function outageProblems(name: string, view: ClusterView | null): readonly
     const message = `The primary ${primary.addr} is shutting down, and holds back writes while it waits for its replicas`;
     return [{ isFallback: true, message, hint }];
   }
-  if (
-    primary?.mayBeIsolated === true &&
-    primary.status?.connectedReplicas !== 0 &&
-    primary.status?.activeReplicas === 0
-  ) {
-    const message = `No replica has acknowledged writes of the primary ${primary.addr} for 2s, so other hosts may not reach it`;
+  if (primary?.mayBeIsolated === true && primary.status?.activeReplicas === 0) {
+    const message = `No replica or coordinator has shown yet that other hosts reach the primary ${primary.addr}`;
     return [{ severity: "warning", isFallback: true, message, hint }];
   }
   if (primary === undefined || isHeldByOperator(view, primary)) return [];

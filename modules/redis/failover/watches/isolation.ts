@@ -56,7 +56,7 @@ export class IsolationWatch {
     // Neither a script nor the removal of the last replica ends an isolation.
     const isKnown = this.#suspicion?.addr === addr && this.#suspicion.isolation !== undefined;
     const isAlone = worksAlone(primary, evidence, nowMs) || (isKnown && isBusy(primary, nowMs));
-    if ((servers.length < 2 && !isKnown) || nowMs - seenMs < TIMING.secondMs || !isAlone) {
+    if (!isAlone || nowMs - seenMs < TIMING.secondMs || !(isKnown || this.#isWorthAsking(primary, servers))) {
       this.#suspicion = null;
       return primary;
     }
@@ -109,6 +109,15 @@ export class IsolationWatch {
         primary.writableMs &&
         Math.min(primary.writableMs, Number.isFinite(usableMs) ? usableMs : isolation.sinceMs),
     };
+  }
+
+  /** Only a coordinator on another host can tell. A single server has no agent's report that shows its host. */
+  #isWorthAsking({ agent, status }: ServerView, servers: readonly ServerView[]): boolean {
+    const members = this.#options.coordinators.members();
+    if (servers.length > 1)
+      return localCoordinators(this.#options.coordinators, agent).length < members.length;
+    const hosts = new Set(members.map(({ networkIdentity }) => networkIdentity));
+    return hosts.size > 1 && status?.role === "primary" && !status.isLoading;
   }
 
   /** @param onsetMs When the isolation began, if this round is the first to find it. */
