@@ -15,3 +15,12 @@ test("a primary is said to accept no writes only if the leader has seen that", (
     /cannot confirm .*WRONGPASS/,
   );
 });
+
+test("a doubt about who reaches the primary does not hide that it is fenced", () => {
+  const problemOf = (role: "primary" | "fenced") =>
+    outageProblems("cache", aView([aServer("a:1", { role, activeReplicas: 0 }, { mayBeIsolated: true })]))[0];
+
+  assert.match(problemOf("primary").message, /other hosts reach the primary a:1/);
+  assert.match(problemOf("fenced").message, /a:1 is fenced and rejects writes/);
+  assert.notEqual(problemOf("fenced").severity, "warning");
+});

@@ -97,15 +97,11 @@ export function outageProblems(name: string, view: ClusterView | null): readonly
     const message = `The primary ${primary.addr} is shutting down, and holds back writes while it waits for its replicas`;
     return [{ isFallback: true, message, hint }];
   }
-  if (primary?.mayBeIsolated === true && primary.status?.activeReplicas === 0) {
-    const message = `No replica or coordinator has shown yet that other hosts reach the primary ${primary.addr}`;
-    return [{ severity: "warning", isFallback: true, message, hint }];
-  }
   if (primary === undefined || isHeldByOperator(view, primary)) return [];
   const silenceMs = nowMs - (primary.writableMs ?? -Infinity);
   if (isServing(view, primary) || (primary.isolation === undefined && silenceMs < TIMING.absentMs)) {
-    const message = `The primary ${primary.addr} has failed to respond to the leader in the last seconds, so writes may still fail`;
-    return primary.isRecovering === true ? [{ severity: "warning", isFallback: true, message, hint }] : [];
+    const message = doubtAbout(primary);
+    return message === null ? [] : [{ severity: "warning", isFallback: true, message, hint }];
   }
   if (primary.status?.role === "fenced") return [{ isFallback: true, ...fencedPrimary(name, primary.addr) }];
   // A server that rejects only clusterduck's login may still serve its clients.
@@ -114,6 +110,15 @@ export function outageProblems(name: string, view: ClusterView | null): readonly
       ? `The primary ${primary.addr} accepts no writes`
       : `The leader cannot confirm that the primary ${primary.addr} accepts writes: ${primary.failure.message}`;
   return [{ isFallback: true, message, hint }];
+}
+
+/** Why clients may be unable to use a primary that has just worked for the leader. */
+function doubtAbout({ addr, status, isRecovering, mayBeIsolated }: ServerView): string | null {
+  if (mayBeIsolated === true && status?.role === "primary" && status.activeReplicas === 0)
+    return `No replica or coordinator has shown yet that other hosts reach the primary ${addr}`;
+  return isRecovering === true
+    ? `The primary ${addr} has failed to respond to the leader in the last seconds, so writes may still fail`
+    : null;
 }
 
 /** The leader is locked out of the primary or of every replica. The agents' health checks may pass all the while. */
