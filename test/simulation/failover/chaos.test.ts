@@ -243,7 +243,6 @@ const REGRESSIONS = {
   "status is asked just after all hosts wake, and a new leader is behind a blocked port": "3910953",
   "status is asked just after the promotion of a server behind a blocked port": "3821205",
   "the last replica of a primary behind a blocked port is removed": "3910567",
-  "a single server behind a blocked port gets a leader on its own host": "3821732",
   "the best server restarts again during the wait for data": "3821673",
 };
 

@@ -132,8 +132,9 @@ function isWorthwhile(
     return lastStatus?.role === "fenced" || (others.length > 1 && !own.includes(addr));
   // Unless the cluster or this server waits for a role, the successor must reach more servers.
   const reached = others[0]?.reached ?? [];
-  const needsRole =
-    agent?.state === "fenced" || (server !== view.primary && view.evidence?.replicas[addr] === undefined);
+  const isUnsynced =
+    server !== view.primary && !server.isForeign && view.evidence?.replicas[addr] === undefined;
+  const needsRole = agent?.state === "fenced" || isUnsynced;
   const canAttach = hasFreshReport(view, server) && needsRole && reached.includes(view.primary?.addr ?? "");
   return !own.includes(addr) && reached.length >= own.length + (isUrgent || canAttach ? 0 : 1);
 }

@@ -111,13 +111,11 @@ export class IsolationWatch {
     };
   }
 
-  /** Only a coordinator on another host can tell. A single server has no agent's report that shows its host. */
-  #isWorthAsking({ agent, status }: ServerView, servers: readonly ServerView[]): boolean {
-    const members = this.#options.coordinators.members();
-    if (servers.length > 1)
-      return localCoordinators(this.#options.coordinators, agent).length < members.length;
-    const hosts = new Set(members.map(({ networkIdentity }) => networkIdentity));
-    return hosts.size > 1 && status?.role === "primary" && !status.isLoading;
+  /** Only a coordinator on another host can tell. A single server has no successor, so only an open question is pursued. */
+  #isWorthAsking({ addr, agent }: ServerView, servers: readonly ServerView[]): boolean {
+    const { coordinators } = this.#options;
+    if (servers.length < 2) return this.#suspicion?.addr === addr && this.#suspicion.clearedMs === -Infinity;
+    return localCoordinators(coordinators, agent).length < coordinators.members().length;
   }
 
   /** @param onsetMs When the isolation began, if this round is the first to find it. */
