@@ -131,7 +131,7 @@ export type ReplicationEvidence = {
   readonly keys: number;
   /** Replicas of this primary process, by address. They hold no writes of their own. */
   readonly replicas: Readonly<Record<string, ReplicaEvidence>>;
-  /** The servers that have been out of sync for longer than `max_disconnect`. Absent if there are none. */
+  /** The servers that have been out of sync for longer than `max_disconnect`, and have missed writes. Absent if there are none. */
   readonly outdated?: readonly string[];
   /** A server below this offset lacks writes that are older than `max_lag`. It is committed rarely, and may be absent. */
   readonly overdueOffset?: number;

@@ -237,10 +237,12 @@ test("the committed evidence proves a missed write, however short the burst and 
     watch(60, () => null, { bytesPerSecond: 0 }),
     "disconnected",
   );
+  assert.equal(state.committed.outdated, undefined);
   assert.ok(state.committed.overdueOffset <= offset);
 
   watch(1, () => null);
   watch(10, () => null, { bytesPerSecond: 0 });
+  assert.deepEqual(state.committed.outdated, ["b:1"]);
   assert.ok(state.committed.overdueOffset > offset);
 });
 

@@ -86,7 +86,12 @@ export class EvidenceTracker {
       (isSameProcess ? before.overdueOffset : undefined);
     const outdated = replicas
       .map(({ addr }) => addr)
-      .filter((addr) => this.#isOutdated(addr, known[addr], observation, rejection?.sinceMs ?? wallMs));
+      .filter((addr) =>
+        this.#isOutdated(addr, known[addr], observation, {
+          writableMs: rejection?.sinceMs ?? wallMs,
+          overdueOffset,
+        }),
+      );
     this.#evidence = {
       runId: primary.runId,
       term,
@@ -281,12 +286,12 @@ export class EvidenceTracker {
     };
   }
 
-  /** @param writableMs When the primary last accepted writes, Unix milliseconds. */
+  /** `writableMs` is when the primary last accepted writes, Unix milliseconds. */
   #isOutdated(
     addr: string,
     entry: ReplicaEvidence | undefined,
     { primary, policy, wallMs }: ReplicationObservation,
-    writableMs: number,
+    { writableMs, overdueOffset = 0 }: { writableMs: number; overdueOffset: number | undefined },
   ): boolean {
     if (entry?.exclusion === null && entry.behindSinceMs === null) {
       this.#unsynced.delete(addr);
@@ -297,9 +302,10 @@ export class EvidenceTracker {
     const start = this.#unsynced.get(addr) ?? { sinceMs, offset: primary.offset };
     this.#unsynced.set(addr, start);
     if (entry?.exclusion === null) return false;
-    return (
-      this.#evidence?.outdated?.includes(addr) === true || writableMs - start.sinceMs > policy.maxDisconnectMs
-    );
+    if (this.#evidence?.outdated?.includes(addr) === true) return true;
+    // Without a backlog, the offset does not count writes.
+    const hasMissedWrites = overdueOffset > start.offset || !primary.hasBacklog;
+    return hasMissedWrites && writableMs - start.sinceMs > policy.maxDisconnectMs;
   }
 
   #offsetAt(atMs: number): number | undefined {

@@ -307,3 +307,12 @@ test("a primary that refuses a new leader is presumed dead only if it lost its a
   assert.match(after(60_000), /may still accept writes/);
   assert.match(after(null), /may still accept writes/);
 });
+
+test("after a power cut that no leader saw, a snapshot that lacks overdue writes is left to the operator", () => {
+  const evidence = someEvidence({ lastSeen: undefined, overdueOffset: 900 });
+  const after = (offset) =>
+    planned([exited(600_000), fenced("b:1", { ...fromRdb(offset), uptimeMs: 60_000 })], { evidence });
+
+  assert.equal(after(900), "begin b:1");
+  assert.match(after(100), /no replica is eligible/);
+});

@@ -60,9 +60,15 @@ export function replicaShortfall(view: ClusterView, { addr, status }: LiveServer
     shortfallAtRejection(view, holder, recordedShortfall(view, holder)) ?? unwatched ?? unsampled;
   if (shortfall === null) return null;
   if (mayBeRecent(view, holder)) return unknown(shortfall.text);
-  const isBeyondDoubt =
-    (position === null && isEmptied(view, status)) || view.evidence?.outdated?.includes(addr) === true;
-  return isBeyondDoubt ? known(shortfall.text) : shortfall;
+  return isProvenTooOld(view, holder) ? known(shortfall.text) : shortfall;
+}
+
+/** If a leader saw the primary's end, `lastSeen` is the better measure, because it allows for stalls. */
+function isProvenTooOld(view: ClusterView, { addr, status, position }: Holder): boolean {
+  const { outdated, overdueOffset = 0, lastSeen } = view.evidence ?? {};
+  if (outdated?.includes(addr) === true) return true;
+  if (position === null) return isEmptied(view, status);
+  return lastSeen === undefined && hasCurrentId(view, status) && position < overdueOffset;
 }
 
 /**
