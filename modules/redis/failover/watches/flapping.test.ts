@@ -4,10 +4,10 @@ import { test } from "node:test";
 import { aServer, anAgent } from "../../../../test/support/failover-views.js";
 import { FlappingWatch } from "./flapping.js";
 
-/** The second at which the primary first counts as flapping. It responds to the leader when `isUp`. */
+/** The second at which the primary first counts as flapping. It responds to some observer when `isUp`. */
 function foundAt(
   isUp: (second: number) => boolean,
-  { hasAgentContact = false, exclusion = null, acceptDataLoss = false } = {},
+  { hasAgentContact = false, reachesLeader = false, exclusion = null, acceptDataLoss = false } = {},
 ): number | null {
   const watch = new FlappingWatch();
   const cluster = { servers: [aServer("b:1", {})], evidence: { replicas: { "b:1": { exclusion } } } };
@@ -17,7 +17,8 @@ function foundAt(
     const agent = anAgent({ reportedMs: hasAgentContact ? nowMs : respondedMs });
     const status = respondedMs === nowMs ? { role: "primary" } : null;
     const failure = status === null ? { kind: "silent", message: "" } : null;
-    const primary = aServer("a:1", status, { respondedMs, agent, failure });
+    const probedMs = reachesLeader ? respondedMs : 0;
+    const primary = aServer("a:1", status, { respondedMs, probedMs, agent, failure });
     if (watch.apply(primary, { ...cluster, policy: { downAfterMs: 5_000, acceptDataLoss }, nowMs }).isolation)
       return nowMs / 1_000;
   }
@@ -43,6 +44,13 @@ test("gaps with steady service between them, two gaps in a row, and a long one a
   assert.deepEqual(found, [null, null, null, null]);
 });
 
+test("a primary stays if the leader reaches it between all gaps, however briefly it seems to respond", () => {
+  assert.equal(
+    foundAt((at) => at % 4 < 0.4, { reachesLeader: true }),
+    null,
+  );
+});
+
 test("a server that stalls repeatedly on a reachable host is not flapping", () => {
   assert.equal(
     foundAt((at) => at % 3 < 0.4, { hasAgentContact: true }),
@@ -65,7 +73,12 @@ test("the verdict holds during a gap that is longer than down_after, and ends if
     policy: { downAfterMs: 5_000 },
   };
   const isFlapping = (respondedMs, nowMs, kind = "silent") => {
-    const primary = aServer("a:1", null, { respondedMs, agent: null, failure: { kind, message: "" } });
+    const primary = aServer("a:1", null, {
+      respondedMs,
+      probedMs: respondedMs,
+      agent: null,
+      failure: { kind, message: "" },
+    });
     return watch.apply(primary, { ...cluster, nowMs }).isolation !== undefined;
   };
 

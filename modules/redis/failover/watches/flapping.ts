@@ -9,6 +9,8 @@ type Outage = {
   /** When the primary was last found silent. */
   readonly silentMs: number;
   readonly isFlapping: boolean;
+  /** The leader's own probes have had no response for `down_after`. */
+  readonly wasMissed?: boolean;
 };
 
 type Times = { readonly nowMs: number; readonly downAfterMs: number };
@@ -71,10 +73,13 @@ function followRejections(
     : undefined;
 }
 
-/** The primary's whole host vanishes again and again for twice `down_after`. A second of responses ends the outage. */
+/**
+ * The primary's whole host vanishes again and again for twice `down_after`. A second of responses ends the outage.
+ * Retransmissions hide much of each response period, so the leader must also have missed one entirely, as a client would.
+ */
 function followSilences(
   before: Outage | undefined,
-  { failure, respondedMs, agent }: ServerView,
+  { failure, respondedMs, probedMs, agent }: ServerView,
   { nowMs, downAfterMs }: Times,
 ): Outage | undefined {
   const outage = before !== undefined && respondedMs - before.silentMs < TIMING.secondMs ? before : undefined;
@@ -83,6 +88,7 @@ function followSilences(
   if (failure?.kind !== "silent" || silenceMs < TIMING.secondMs || isFreshAt(nowMs, agent)) return outage;
   const sinceMs = outage?.sinceMs ?? respondedMs;
   // A long silence starts no verdict. It is an ordinary loss, for which the failover may wait for data.
-  const isDue = silenceMs < downAfterMs && nowMs - sinceMs >= 2 * downAfterMs;
-  return { sinceMs, silentMs: nowMs, isFlapping: isDue || outage?.isFlapping === true };
+  const wasMissed = outage?.wasMissed === true || nowMs - probedMs >= downAfterMs;
+  const isDue = wasMissed && silenceMs < downAfterMs && nowMs - sinceMs >= 2 * downAfterMs;
+  return { sinceMs, silentMs: nowMs, wasMissed, isFlapping: isDue || outage?.isFlapping === true };
 }

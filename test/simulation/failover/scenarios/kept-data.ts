@@ -113,7 +113,7 @@ quickScenario("the proof of a promotion does not outlast a restart of the promot
 
 for (const upMs of [400, 800, 1_600])
   quickScenario(
-    `a primary whose host runs for ${upMs} ms between pauses is replaced once, or left alone`,
+    `a primary whose host runs for ${upMs} ms between pauses stays the primary, as with Sentinel`,
     async () => {
       const { world, servers } = await start();
       const [primary] = servers;
@@ -130,8 +130,7 @@ for (const upMs of [400, 800, 1_600])
       }
       await runUntil(world, 50, () => world.unhealthyReason === "");
 
-      const promoted = records().slice(before);
-      assert.ok(promoted.length <= 1 && !promoted.includes(primary.addr), promoted.join());
-      if (upMs !== 800) assert.equal(promoted.length, upMs === 400 ? 1 : 0);
+      // It acknowledges the waiting writes whenever it wakes, so a failover would lose them.
+      assert.deepEqual(records().slice(before), []);
     },
   );
