@@ -12,7 +12,9 @@ type Series = ServerAttempts["roleChanges"];
 
 /** The series after one more change that makes the server `primary`, or a replica of `primary`. */
 export function withRoleChange(view: ClusterView, server: ServerView, primary: string): Series {
-  const before = openSeries(view, server);
+  // A replica's own agent detaches it whenever the primary is unreachable, and `min-replicas-to-write` needs it back.
+  const isExplained = server.addr !== primary && view.primary?.isRecovering === true;
+  const before = isExplained ? null : openSeries(view, server);
   return {
     primary,
     count: before?.primary === primary ? before.count + 1 : 1,

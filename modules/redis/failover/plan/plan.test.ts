@@ -25,7 +25,7 @@ import { nodeRecord } from "../../../../test/support/fake-replica.js";
 import type { Activity } from "../../../../common/model/redis/lease.js";
 import type { ServerStatus } from "../../../../common/redis/status.js";
 import { overwriteId } from "../datasets/overwrites.js";
-import { roleChangeProblems } from "../role-changes.js";
+import { roleChangeProblems, withRoleChange } from "../role-changes.js";
 import { plan } from "./plan.js";
 import { successorOf } from "./succession.js";
 import type { ClusterView, ServerView } from "../view.js";
@@ -623,6 +623,17 @@ test("a role that is undone again and again is corrected with a delay and report
     /b:1 keeps changing/,
   );
   assert.deepEqual(roleChangeProblems(aView([healthy, flapping(replica, 7, 60_000)])), []);
+});
+
+test("a replica is attached without delay after every outage of its primary", () => {
+  let replica = fenced("b:1", {});
+
+  for (let outage = 0; outage < 10; outage++) {
+    const servers = [{ ...healthy, isRecovering: true }, replica];
+    assert.equal(planned(servers), "attach b:1");
+    const roleChanges = withRoleChange(aView(servers), replica, "a:1");
+    replica = { ...replica, attempts: { ...replica.attempts, roleChanges } };
+  }
 });
 
 test("a failover waits down_after for a replica that may have confirmed the last writes", () => {
