@@ -158,16 +158,12 @@ export class EvidenceTracker {
     this.#evidence = { ...this.#evidence, lastSeen };
   }
 
-  setMinReplicas(minReplicas: ReplicationEvidence["minReplicas"]): void {
-    if (this.#evidence === undefined) return;
-    const { minReplicas: _before, ...evidence } = this.#evidence;
-    this.#evidence = minReplicas === undefined ? evidence : { ...evidence, minReplicas };
-  }
-
-  setClosed(isClosed: boolean): void {
-    if (this.#evidence === undefined || isClosed === (this.#evidence.isClosed === true)) return;
-    const { isClosed: _before, ...evidence } = this.#evidence;
-    this.#evidence = isClosed ? { ...evidence, isClosed } : evidence;
+  /** Sets a fact outside `observe`. An undefined one is removed, as it is in committed evidence. */
+  set<Key extends "minReplicas" | "isClosed">(key: Key, value: ReplicationEvidence[Key] | undefined): void {
+    if (this.#evidence === undefined || this.#evidence[key] === value) return;
+    const evidence = { ...this.#evidence, [key]: value };
+    if (value === undefined) delete evidence[key];
+    this.#evidence = evidence;
   }
 
   /** Forgets that a replica was in sync once it has copied another dataset. After a restart, its AOF would not show that. */

@@ -264,7 +264,7 @@ export class ClusterObserver {
       const minReplicas = this.#minReplicas.observe(view, primary, tracked.probe.driver);
       // Writes that only the primary's own host can send must not make its replicas ineligible.
       if (primary.mayBeIsolated === true && tracker.evidence?.runId === primary.status.runId) {
-        tracker.setMinReplicas(minReplicas);
+        tracker.set("minReplicas", minReplicas);
         return { ...view, evidence: tracker.evidence };
       }
       const isAgentAbsent = tracked.absentReportMs === primary.agent?.reportedMs;
@@ -285,7 +285,7 @@ export class ClusterObserver {
       return { ...view, evidence: tracker.evidence, strangers };
     }
     tracker.recordPrimaryLoss(policy);
-    tracker.setClosed(hasClosed(view, primary));
+    tracker.set("isClosed", hasClosed(view, primary) || undefined);
     tracker.forgetOverwritten(servers);
     return { ...view, evidence: tracker.evidence };
   }

@@ -99,23 +99,7 @@ export class Fencers {
     );
     for (const key of this.#ceded) wanted.delete(key);
     this.#assigned = wanted;
-    for (const [key, { node, fencer, upstream, stopping }] of new Map(this.#entries)) {
-      const nextKey = wanted.has(key) ? key : (this.#renamedKey(node) ?? key);
-      const next = wanted.get(nextKey);
-      const isSameMode = next !== undefined && (next.guard === undefined) === (node.guard === undefined);
-      const isSame = isSameMode && next.epoch === node.epoch && isDeepStrictEqual(next.checks, node.checks);
-      if (isSame && nextKey === key) continue;
-      stopping.abort();
-      this.#entries.delete(key);
-      // After a rename, the server is the same process, with the same permit and the same primary.
-      if (nextKey !== key) this.#memories.set(nextKey, this.#memoryStoreFor(key).read());
-      // Roles may change while the server is not fenced, and its terms would be outdated when it is assigned again.
-      for (const each of new Set([key, nextKey]))
-        if (each !== nextKey || !isSameMode)
-          this.#memoryStoreFor(each).update({ terms: undefined, isOnThisHost: undefined });
-      if (hasResumableFence(this.#memories.get(nextKey))) this.#savedFences.add(nextKey);
-      if (next !== undefined) this.#start(nextKey, next, isSameMode ? { fencer, upstream } : {});
-    }
+    for (const [key, entry] of new Map(this.#entries)) this.#reassign(key, entry);
     for (const [key, node] of wanted) {
       const { fencer } = this.#entries.get(key) ?? this.#start(key, node);
       const guard = node.guard ?? node.observedGuard;
@@ -240,6 +224,25 @@ export class Fencers {
   /** Stops all fencers. Do not call `assign` afterwards. */
   close(): void {
     for (const { stopping } of this.#entries.values()) stopping.abort();
+  }
+
+  /** Stops a fencer whose assignment has changed or ended, and starts its successor. */
+  #reassign(key: NodeKey, { node, fencer, upstream, stopping }: FencerEntry): void {
+    const nextKey = this.#assigned.has(key) ? key : (this.#renamedKey(node) ?? key);
+    const next = this.#assigned.get(nextKey);
+    const isSameMode = next !== undefined && (next.guard === undefined) === (node.guard === undefined);
+    const isSame = isSameMode && next.epoch === node.epoch && isDeepStrictEqual(next.checks, node.checks);
+    if (isSame && nextKey === key) return;
+    stopping.abort();
+    this.#entries.delete(key);
+    // After a rename, the server is the same process, with the same permit and the same primary.
+    if (nextKey !== key) this.#memories.set(nextKey, this.#memoryStoreFor(key).read());
+    // Roles may change while the server is not fenced, and its terms would be outdated when it is assigned again.
+    for (const each of new Set([key, nextKey]))
+      if (each !== nextKey || !isSameMode)
+        this.#memoryStoreFor(each).update({ terms: undefined, isOnThisHost: undefined });
+    if (hasResumableFence(this.#memories.get(nextKey))) this.#savedFences.add(nextKey);
+    if (next !== undefined) this.#start(nextKey, next, isSameMode ? { fencer, upstream } : {});
   }
 
   /** The new key of a server that is now assigned in another cluster. */
