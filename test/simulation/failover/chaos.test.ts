@@ -244,7 +244,6 @@ const REGRESSIONS = {
   "status is asked just after the promotion of a server behind a blocked port": "3821205",
   "the last replica of a primary behind a blocked port is removed": "3910567",
   "the best server restarts again during the wait for data": "3821673",
-  "min-replicas-to-write is the only fence, and a firewall had hidden the replica": "3810215",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
-import { aServer, aView, anAgent } from "../../../../test/support/failover-views.js";
+import { aServer, aView } from "../../../../test/support/failover-views.js";
 import { MinReplicasReader } from "./min-replicas.js";
 
 /** Whether `min-replicas-to-write 1` counts as a fence, if "b:1" is in sync and the primary also lists `listed`. */
@@ -17,11 +17,6 @@ async function isFence(listed, other) {
 }
 
 const failing = (addr, kind) => aServer(addr, null, { failure: { kind, message: "" } });
-
-test("a node behind a firewall that resets connections is no unknown replica while its agent sees it run", async () => {
-  const agent = anAgent({ liveness: { activity: "responsive", silentMs: 0, isProcessVisible: true } });
-  assert.equal(await isFence("c:1", { ...failing("c:1", "refused"), agent }), true);
-});
 
 test("a silent node is no unknown replica", async () => {
   assert.equal(await isFence("c:1", failing("c:1", "silent")), true);

@@ -2,10 +2,9 @@
 import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import type { ReplicationEvidence } from "../../../../coordinator/state/failover/model.js";
 import type { RedisDriver } from "../../client/driver.js";
-import { hasFreshReport } from "../plan/primary-health.js";
 import { isAt } from "../strangers.js";
 import { isLive } from "../view.js";
-import type { ClusterView, LiveServer, ServerView } from "../view.js";
+import type { ClusterView, LiveServer } from "../view.js";
 
 type Settings = NonNullable<ReplicationEvidence["minReplicas"]>;
 
@@ -27,8 +26,10 @@ export class MinReplicasReader {
     if (view.nowMs - this.#askedMs >= TIMING.settingsMs) void this.#read(driver, view.nowMs);
     if (this.#settings === undefined)
       return view.evidence?.runId === status.runId ? view.evidence.minReplicas : undefined;
-    // The leader cannot detach replicas that are not nodes.
-    const nodes = view.servers.filter((each) => each !== primary && isCountedByGate(view, each));
+    // The leader cannot detach replicas that are not nodes. The gate accounts for nodes that respond or are silent.
+    const nodes = view.servers.filter(
+      (each) => each !== primary && (isLive(each) || each.failure?.kind === "silent"),
+    );
     const confirming = status.onlineReplicas.filter(({ isActive }) => isActive);
     const unknown = confirming.filter(({ addr }) => !nodes.some((node) => isAt(node, addr)));
     // Behind NAT, the primary lists a node under another address.
@@ -47,11 +48,4 @@ export class MinReplicasReader {
     if (this.#askedMs === askedMs && count > 0 && lagSeconds > 0)
       this.#settings = { count, maxLagMs: lagSeconds * TIMING.secondMs };
   }
-}
-
-/** The gate may take a node that refuses connections for one that has exited, unless its agent reports that it runs. */
-function isCountedByGate(view: ClusterView, node: ServerView): boolean {
-  if (node.failure?.kind === "refused")
-    return hasFreshReport(view, node) && node.agent?.liveness?.activity === "responsive";
-  return isLive(node) || node.failure?.kind === "silent";
 }
