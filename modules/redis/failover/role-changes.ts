@@ -12,9 +12,7 @@ type Series = ServerAttempts["roleChanges"];
 
 /** The series after one more change that makes the server `primary`, or a replica of `primary`. */
 export function withRoleChange(view: ClusterView, server: ServerView, primary: string): Series {
-  // A replica's own agent detaches it whenever the primary is unreachable, and `min-replicas-to-write` needs it back.
-  const isExplained = server.addr !== primary && view.primary?.isRecovering === true;
-  const before = isExplained ? null : openSeries(view, server);
+  const before = openSeries(view, server);
   return {
     primary,
     count: before?.primary === primary ? before.count + 1 : 1,
@@ -34,6 +32,8 @@ export function nextRoleChangeMs(view: ClusterView, server: ServerView): number 
 function openSeries(view: ClusterView, server: ServerView): Series {
   const series = server.attempts.roleChanges;
   if (series === null || view.nowMs - series.atMs >= TIMING.calmMs) return null;
+  // A replica's own agent may detach it during an outage of the primary, and `min-replicas-to-write` needs it back.
+  if (server.addr !== series.primary && view.primary?.isRecovering === true) return null;
   return series.lacksLease && !isAgentLate(view, server) ? null : series;
 }
 

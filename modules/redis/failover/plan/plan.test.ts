@@ -25,7 +25,7 @@ import { nodeRecord } from "../../../../test/support/fake-replica.js";
 import type { Activity } from "../../../../common/model/redis/lease.js";
 import type { ServerStatus } from "../../../../common/redis/status.js";
 import { overwriteId } from "../datasets/overwrites.js";
-import { roleChangeProblems, withRoleChange } from "../role-changes.js";
+import { roleChangeProblems } from "../role-changes.js";
 import { plan } from "./plan.js";
 import { successorOf } from "./succession.js";
 import type { ClusterView, ServerView } from "../view.js";
@@ -616,6 +616,7 @@ test("a role that is undone again and again is corrected with a delay and report
   assert.equal(planned([healthy, flapping(replica, 4, 0)]), "attach b:1");
   assert.equal(planned([healthy, flapping(replica, 7, 3_999)]), "wait");
   assert.equal(planned([healthy, flapping(replica, 7, 4_000)]), "attach b:1");
+  assert.equal(planned([{ ...healthy, isRecovering: true }, flapping(replica, 7, 0)]), "attach b:1");
   assert.equal(planned([healthy, flapping(aServer("b:1", { role: "primary" }), 7, 0)]), "fence b:1");
   assert.equal(planned([flapping(fenced("a:1", {}), 7, 0), replica]), "wait");
   assert.match(
@@ -623,17 +624,6 @@ test("a role that is undone again and again is corrected with a delay and report
     /b:1 keeps changing/,
   );
   assert.deepEqual(roleChangeProblems(aView([healthy, flapping(replica, 7, 60_000)])), []);
-});
-
-test("a replica is attached without delay after every outage of its primary", () => {
-  let replica = fenced("b:1", {});
-
-  for (let outage = 0; outage < 10; outage++) {
-    const servers = [{ ...healthy, isRecovering: true }, replica];
-    assert.equal(planned(servers), "attach b:1");
-    const roleChanges = withRoleChange(aView(servers), replica, "a:1");
-    replica = { ...replica, attempts: { ...replica.attempts, roleChanges } };
-  }
 });
 
 test("a failover waits down_after for a replica that may have confirmed the last writes", () => {
