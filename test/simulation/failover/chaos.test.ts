@@ -244,6 +244,7 @@ const REGRESSIONS = {
   "status is asked just after the promotion of a server behind a blocked port": "3821205",
   "the last replica of a primary behind a blocked port is removed": "3910567",
   "the best server restarts again during the wait for data": "3821673",
+  "status is asked when a script ends on a primary behind a blocked port": "3971485",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))

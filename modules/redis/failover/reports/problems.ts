@@ -112,9 +112,12 @@ export function outageProblems(name: string, view: ClusterView | null): readonly
   return [{ isFallback: true, message, hint }];
 }
 
-/** Why clients may be unable to use a primary that has just worked for the leader. */
+/** Why clients may be unable to use a primary that has just worked for the leader or its agent. */
 function doubtAbout({ addr, status, isRecovering, mayBeIsolated }: ServerView): string | null {
-  if (mayBeIsolated === true && status?.role === "primary" && status.activeReplicas === 0)
+  if (
+    mayBeIsolated === true &&
+    (status === null || (status.role === "primary" && status.activeReplicas === 0))
+  )
     return `No replica or coordinator has shown yet that other hosts reach the primary ${addr}`;
   return isRecovering === true
     ? `The primary ${addr} has failed to respond to the leader in the last seconds, so writes may still fail`
