@@ -54,5 +54,5 @@ function describeLoss(failover: Failover): string {
   if (!isLossMeasurable(failover)) return "";
   return failover.backups.length > 0
     ? "unknown; the replication offsets are inconclusive, as after a restart"
-    : "unknown; the old primary has not returned, or its replication offset is inconclusive, as after a restart";
+    : "unknown; it is measured only if the old primary returns with its replication offset, which a restart can erase";
 }

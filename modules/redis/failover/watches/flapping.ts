@@ -1,4 +1,4 @@
-/** A primary behind a flapping link responds now and then, so it is never silent for `down_after`. Clients cannot use it. */
+/** A primary behind a flapping link responds to some observer now and then, so it is never silent for `down_after`. */
 import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import { isFreshAt } from "../leases/agent-reports.js";
 import type { ClusterView, ServerView } from "../view.js";
@@ -75,7 +75,7 @@ function followRejections(
 
 /**
  * The primary's whole host vanishes again and again for twice `down_after`. A second of responses ends the outage.
- * Retransmissions hide much of each response period, so the leader must also have missed one entirely, as a client would.
+ * If every probe of the leader gets a response in time, clients do too, and a failover would only lose their writes.
  */
 function followSilences(
   before: Outage | undefined,
@@ -87,8 +87,8 @@ function followSilences(
   if (silenceMs >= 2 * downAfterMs) return undefined;
   if (failure?.kind !== "silent" || silenceMs < TIMING.secondMs || isFreshAt(nowMs, agent)) return outage;
   const sinceMs = outage?.sinceMs ?? respondedMs;
-  // A long silence starts no verdict. It is an ordinary loss, for which the failover may wait for data.
   const wasMissed = outage?.wasMissed === true || nowMs - probedMs >= downAfterMs;
+  // A long silence starts no verdict. It is an ordinary loss, for which the failover may wait for data.
   const isDue = wasMissed && silenceMs < downAfterMs && nowMs - sinceMs >= 2 * downAfterMs;
   return { sinceMs, silentMs: nowMs, wasMissed, isFlapping: isDue || outage?.isFlapping === true };
 }
