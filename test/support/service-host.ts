@@ -46,9 +46,14 @@ export class ServiceHost<Service extends string> {
       const ended = once(child, "exit").then(() => child.exitCode);
       const signal = (name: NodeJS.Signals): void => {
         const isRunning = child.exitCode === null && child.signalCode === null;
-        if (isGroup && isRunning && name !== "SIGTERM" && child.pid !== undefined)
+        if (!isGroup || !isRunning || name === "SIGTERM" || child.pid === undefined)
+          return void child.kill(name);
+        try {
           process.kill(-child.pid, name);
-        else child.kill(name);
+        } catch (thrown) {
+          // Node collects all children that have exited before it reports the first of them.
+          if ((thrown as NodeJS.ErrnoException).code !== "ESRCH") throw thrown;
+        }
       };
       return { signal, ended };
     });
