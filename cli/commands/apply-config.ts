@@ -69,7 +69,7 @@ async function confirm(
       "INVALID_ARGUMENT",
       `Not applied: confirmation is required because this removes ${plan.losses.join(", ")}`,
       {
-        hint: "Review the changes with --dry-run. If the removal is a mistake, correct the configuration. Otherwise, to delete the listed entries, repeat the command with --yes",
+        hint: "Review the changes with --dry-run. To keep what is removed, correct the configuration. To delete it, repeat the command with --yes",
       },
     );
   }
