@@ -7,6 +7,8 @@ import { existsSync, readdirSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 
+import { killIfRunning } from "./processes.js";
+
 /** The packets to drop. All others are delivered. */
 export type NetworkFaults = {
   /**
@@ -226,14 +228,6 @@ async function removeOrphans(): Promise<void> {
     for (const pid of stdout.split("\n").filter((line) => line !== "")) killIfRunning(Number(pid));
   }
   await removeNamespaces(isOrphan);
-}
-
-function killIfRunning(pid: number): void {
-  try {
-    process.kill(pid, "SIGKILL");
-  } catch {
-    // The process has already exited.
-  }
 }
 
 function namespaces(): readonly string[] {

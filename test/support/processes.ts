@@ -18,14 +18,17 @@ export async function endProcessesOf(run: string, folder?: string): Promise<void
   for (;;) {
     const pids = processesOf(run, folder);
     if (pids.length === 0) return;
-    for (const pid of pids) {
-      try {
-        process.kill(pid, "SIGKILL");
-      } catch {
-        // The process has already exited.
-      }
-    }
+    for (const pid of pids) killIfRunning(pid);
     await delay(20);
+  }
+}
+
+/** @param pid A negative one names a process group. */
+export function killIfRunning(pid: number, signal: NodeJS.Signals = "SIGKILL"): void {
+  try {
+    process.kill(pid, signal);
+  } catch (thrown) {
+    if ((thrown as NodeJS.ErrnoException).code !== "ESRCH") throw thrown;
   }
 }
 

@@ -7,6 +7,7 @@ import { setTimeout as delay } from "node:timers/promises";
 
 import { atEnd } from "./at-end.js";
 import type { Network } from "./netns.js";
+import { killIfRunning } from "./processes.js";
 import type { RunningProgram } from "./program.js";
 
 type ServiceProcess = Pick<RunningProgram, "signal" | "ended">;
@@ -46,14 +47,8 @@ export class ServiceHost<Service extends string> {
       const ended = once(child, "exit").then(() => child.exitCode);
       const signal = (name: NodeJS.Signals): void => {
         const isRunning = child.exitCode === null && child.signalCode === null;
-        if (!isGroup || !isRunning || name === "SIGTERM" || child.pid === undefined)
-          return void child.kill(name);
-        try {
-          process.kill(-child.pid, name);
-        } catch (thrown) {
-          // Node collects all children that have exited before it reports the first of them.
-          if ((thrown as NodeJS.ErrnoException).code !== "ESRCH") throw thrown;
-        }
+        if (!isGroup || !isRunning || name === "SIGTERM" || child.pid === undefined) child.kill(name);
+        else killIfRunning(-child.pid, name);
       };
       return { signal, ended };
     });

@@ -9,6 +9,7 @@ import { atEnd } from "../../support/at-end.js";
 import { DATA_PARENT } from "../../support/data-parent.js";
 import { needProgram } from "../../support/needs.js";
 import type { Network } from "../../support/netns.js";
+import { killIfRunning } from "../../support/processes.js";
 import type { CleanupContext } from "../../support/redis-hosts.js";
 import { ServiceHost } from "../../support/service-host.js";
 import { SmallDisk } from "../../support/small-disk.js";
@@ -105,7 +106,8 @@ export class TrafficHosts {
         ended: new Promise((resolve) => child.on("exit", resolve)),
         signal: (signal) => {
           // A proxy's workers die with it.
-          if (child.kill(signal) && signal === "SIGKILL" && child.pid !== undefined) kill(-child.pid);
+          if (child.kill(signal) && signal === "SIGKILL" && child.pid !== undefined)
+            killIfRunning(-child.pid);
         },
       };
     });
@@ -120,7 +122,7 @@ export class TrafficHosts {
     const host = this.at(name);
     await host.powerOff();
     const { stdout } = await promisify(execFile)("ip", ["netns", "pids", ...host.prefix.slice(-1)]);
-    for (const pid of stdout.match(/\d+/g) ?? []) kill(Number(pid));
+    for (const pid of stdout.match(/\d+/g) ?? []) killIfRunning(Number(pid));
   }
 
   /** As root, nginx switches to another user, and an ordinary user's namespace has none. So it must not run as root there. */
@@ -134,13 +136,5 @@ export class TrafficHosts {
       { mode: 0o755 },
     );
     this.env["PATH"] = `${folder}:${process.env["PATH"]}`;
-  }
-}
-
-function kill(pid: number): void {
-  try {
-    process.kill(pid, "SIGKILL");
-  } catch {
-    // The process has already exited.
   }
 }
