@@ -172,13 +172,27 @@ describe("Redis on three hosts", { concurrency: 4, skip }, () => {
   });
 
   test("a primary that closes its connections and vanishes with its agent is replaced after down_after", async (t) => {
-    const { primary, newPrimary } = await start(t, { policy: { presume_dead_after: "10m" } });
+    const { primary, second, newPrimary } = await start(t, { policy: { presume_dead_after: "10m" } });
     const vanishedMs = performance.now();
 
+    // The kernel closes a killed server's connection only if it has no unread command. Otherwise it resets it.
+    second.signal("SIGSTOP", "coordinator");
+    await primary.call("PING");
     await vanish(primary);
+    second.signal("SIGCONT", "coordinator");
     await newPrimary();
 
     assert.ok(performance.now() - vanishedMs >= 4_000);
+  });
+
+  test("a primary that is killed with its agent before it has read a command is replaced", async (t) => {
+    const { primary, newPrimary } = await start(t);
+
+    primary.signal("SIGSTOP", "redis");
+    await delay(1_500);
+    await vanish(primary);
+
+    await newPrimary();
   });
 
   test("min-replicas-to-write lets a partitioned primary be replaced without any agent", async (t) => {
