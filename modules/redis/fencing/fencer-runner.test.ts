@@ -23,12 +23,22 @@ function start(
 ) {
   const clock = new VirtualClock();
   const peer = (_addr: string): Partial<ServerStatus> | null => null;
-  const world = { status, fences: 0, pausedUntilMs: 0, isStopped, peer, replyMs: 0, statusMs: 0 };
+  const world = {
+    status,
+    fences: 0,
+    pausedUntilMs: 0,
+    isStopped,
+    peer,
+    replyMs: 0,
+    statusMs: 0,
+    hasExited: false,
+  };
+  const warnings: string[] = [];
   const fencer = new FencerRunner({
     addr: "a:1",
     clock,
     beat: new Beat(clock),
-    logger: silentLogger,
+    logger: { ...silentLogger, warn: (event) => void warnings.push(event) },
     onChange: () => undefined,
     onFenceChange: () => undefined,
     memory: {
@@ -60,7 +70,9 @@ function start(
     },
     redis: {
       obstacle: null,
-      hasExited: false,
+      get hasExited() {
+        return world.hasExited;
+      },
       isResponding: true,
       detectStall: () => false,
       liveness: () => ({ activity: "responsive", silentMs: 0, isProcessVisible: true }),
@@ -89,7 +101,7 @@ function start(
     await clock.advance(10);
     fencer.handle({ kind: "granted", askedMs: clock.monotonicMs() - agoMs, terms: { ...TERMS, ...changes } });
   };
-  return { clock, fencer, world, grant, state: () => fencer.report().state, memory: () => memory };
+  return { clock, fencer, world, warnings, grant, state: () => fencer.report().state, memory: () => memory };
 }
 
 test("a lease expires on time, also while the server does not respond", async () => {
@@ -102,6 +114,18 @@ test("a lease expires on time, also while the server does not respond", async ()
     assert.equal(world.fences, 0);
     await clock.advance(2);
     assert.equal(world.fences, 1);
+  }
+});
+
+test("the log names no fence for a server that has exited", async () => {
+  for (const hasExited of [false, true]) {
+    const { clock, world, warnings, grant } = start();
+    await grant();
+    Object.assign(world, { hasExited, isStopped: true });
+
+    await clock.advance(2 * TERMS.leaseMs);
+
+    assert.equal(warnings.includes("guard.fenced"), !hasExited);
   }
 });
 

@@ -363,9 +363,11 @@ export class FencerRunner {
       (before.phase.kind !== "fencing" || before.phase.reason !== phase.reason)
     ) {
       this.#isLeaseLogged = false;
-      if (isObserved) logger.info("guard.would_fence", { addr, why: REASONS[phase.reason] });
-      else logger.warn("guard.fenced", { addr, why: REASONS[phase.reason] });
-      if (!redis.hasExited) onFenceChange({ kind: "fenced", reason: phase.reason });
+      if (!redis.hasExited) {
+        if (isObserved) logger.info("guard.would_fence", { addr, why: REASONS[phase.reason] });
+        else logger.warn("guard.fenced", { addr, why: REASONS[phase.reason] });
+        onFenceChange({ kind: "fenced", reason: phase.reason });
+      }
     }
     const isNewRole = status !== null && (phase.kind !== before.phase.kind || before.status === null);
     if (isNewRole && (phase.kind === "primary" || phase.kind === "replica"))
