@@ -150,6 +150,7 @@ const REGRESSIONS = {
   "a primary loses power while it shuts down": "1003805",
   "a primary and its agent vanish together, and only their host returns": "1005095",
   "a replica waits for its sync when a primary with min-replicas-to-write is lost": "1005412",
+  "a new leader sees the primary for a moment, and its only replica lags": "3972264 --wait-replicas 1",
   "a lagging replica catches up while there is no leader": "3001084",
   "the cluster is renamed while a replica has lost its primary": "3002291 --wait-replicas 1",
   "a firewall resets all connections of the primary": "3000390 --faults 1",

@@ -262,6 +262,18 @@ test("a replica that lacks writes from before the leader's first sample is of un
   assert.equal(after(30_000, 699), "begin b:1");
 });
 
+test("a leader that saw the primary for a moment takes a replica for too old only if it was behind", () => {
+  const lastSeen = { atMs: 0, offset: 1_000, settledOffset: 0, firstOffset: 1_000 };
+  const after = (lostMs, behindSinceMs) =>
+    planned([exited(lostMs), fenced("b:1", { offset: 900, linkDownMs: lostMs + 2_000 })], {
+      evidence: { ...recorded({ behindSinceMs }).evidence, lastSeen },
+    });
+
+  assert.equal(after(100, null), "begin b:1");
+  assert.match(after(29_000, 1), /b:1 lacks writes of unknown age/);
+  assert.equal(after(30_000, 1), "begin b:1");
+});
+
 test("progress does not excuse a replica that was seen to be slow, or whose link has ended", () => {
   const after = (entry, status) =>
     planned([exited(600_000), fenced("b:1", { offset: 900, ...status })], {

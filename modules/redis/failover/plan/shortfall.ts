@@ -40,27 +40,32 @@ function primaryShortfall(view: ClusterView, { status }: LiveServer): Shortfall 
 }
 
 /** The rules are in order: proofs first, then what the leader has recorded. */
-export function replicaShortfall(view: ClusterView, { addr, status }: LiveServer): Shortfall | null {
+export function replicaShortfall(view: ClusterView, server: LiveServer): Shortfall | null {
+  const { addr, status } = server;
   if (isFlushed(view.evidence, status))
     return known("is empty, probably after a full sync that did not complete");
   const position = positionOf(view, status);
   // A position is a proof, whatever the leader thought of the replica before.
   if (wasConnected(view, status) && isAtLeast(position, requiredPosition(view, status))) return null;
-  const unwatched =
-    wasUnwatched(view, addr) && !status.isLinkUp
-      ? unknown("was not watched when the primary was last seen")
-      : null;
-  if (isProvenByLink(view, addr, status)) return unwatched;
-  const unsampled =
-    (position ?? Infinity) < (view.evidence?.lastSeen?.firstOffset ?? 0)
-      ? unknown("lacks writes of unknown age")
-      : null;
+  const unobserved = unobservedShortfall(view, server, position);
+  if (isProvenByLink(view, addr, status)) return unobserved;
   const holder = { addr, status, position };
-  const shortfall =
-    shortfallAtRejection(view, holder, recordedShortfall(view, holder)) ?? unwatched ?? unsampled;
+  const shortfall = shortfallAtRejection(view, holder, recordedShortfall(view, holder)) ?? unobserved;
   if (shortfall === null) return null;
   if (mayBeRecent(view, holder)) return unknown(shortfall.text);
   return isProvenTooOld(view, holder) ? known(shortfall.text) : shortfall;
+}
+
+/** The replica may lack writes from a time in which no leader observed the primary. */
+function unobservedShortfall(
+  view: ClusterView,
+  server: LiveServer,
+  position: number | null,
+): Shortfall | null {
+  if (wasUnwatched(view, server.addr) && !server.status.isLinkUp)
+    return unknown("was not watched when the primary was last seen");
+  const lacksFirstSample = (position ?? Infinity) < (view.evidence?.lastSeen?.firstOffset ?? 0);
+  return lacksFirstSample && isKnownBehind(view, server) ? unknown("lacks writes of unknown age") : null;
 }
 
 /** If a leader saw the primary's end, `lastSeen` is the better measure, because it allows for stalls. */
@@ -79,7 +84,8 @@ function mayBeRecent(view: ClusterView, { addr, status, position }: Holder): boo
   const { overdueOffset, lastSeen, replicas } = view.evidence ?? {};
   if (overdueOffset === undefined || replicas?.[addr]?.isSlow === true || !hasCurrentId(view, status))
     return false;
-  const offset = Math.max(overdueOffset, lastSeen?.requiredOffset ?? lastSeen?.firstOffset ?? 0);
+  const firstOffset = Math.min(lastSeen?.firstOffset ?? 0, lastSeen?.settledOffset ?? 0);
+  const offset = Math.max(overdueOffset, lastSeen?.requiredOffset ?? firstOffset);
   return (
     isAtLeast(position, offset) &&
     (lastSeen !== undefined || (status.linkDownMs !== null && wasConnected(view, status)))
