@@ -19,7 +19,7 @@ export function toleranceChecks(
 }
 
 function findingOf(cluster: string, tolerance: Tolerance): CheckFinding {
-  const { waitReplicas, nodeCount, confirming, losses, unreliable, isPrimaryDurable } = tolerance;
+  const { waitReplicas, nodeCount, confirming, losses, unreliable, damaged, isPrimaryDurable } = tolerance;
   const wait = `WAIT ${waitReplicas}`;
   if (nodeCount <= waitReplicas)
     return blocker(
@@ -35,6 +35,11 @@ function findingOf(cluster: string, tolerance: Tolerance): CheckFinding {
     "A replica that is not a node must stop replicating, or be added",
     "A server that has restarted counts again once it has caught up",
   ].join(". ");
+  if (losses === 0 && damaged.length > 0 && unreliable.length === 0)
+    return blocker(
+      `If the primary were lost now, failover would wait for it, because replicated writes have failed on ${damaged.join(", ")} (wait_replicas)`,
+      "Repair a replica, as the check `settings` describes",
+    );
   if (losses === 0)
     return blocker(
       `If the primary were lost now, failover would wait for it, because ${cause} (wait_replicas)`,

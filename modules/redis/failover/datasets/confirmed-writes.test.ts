@@ -358,6 +358,13 @@ test("the checklist says which losses the cluster survives at present", () => {
   assert.match(item(three.slice(1), DURABLE), /^ok: .* or if all servers restart/);
   assert.match(item([linked("b:1"), silent("c:1")]), /^failed: .*would wait.*c:1/);
   assert.match(item([linked("b:1"), linked("c:1", { runId: "new" })]), /^failed: .*would wait.*c:1/);
+  const damaged = (addr: string) => linked(addr, { hasFailedWrites: true });
+  assert.match(item([damaged("b:1"), linked("c:1")]), /^ok: .* if the primary alone is lost\. /);
+  assert.match(item([damaged("b:1"), damaged("c:1")]), /^failed: .*would wait.*failed on b:1, c:1/);
+  assert.match(
+    item([damaged("b:1"), damaged("c:1"), linked("d:1")], { waitReplicas: 2 }),
+    /the primary alone/,
+  );
   assert.match(item([...three, linked("e:1")], { waitReplicas: 2 }), /^ok: .* any 2 servers/);
   assert.match(item([...three, silent("e:1")], { waitReplicas: 2 }), /^warning: .* the primary alone .*e:1/);
   assert.match(

@@ -96,6 +96,8 @@ export type Tolerance = {
   readonly losses: number;
   /** Servers that a failover could not rely on now. */
   readonly unreliable: readonly string[];
+  /** Replicas on which replicated writes have failed. They can vouch for another server, but not replace the primary. */
+  readonly damaged: readonly string[];
   readonly isPrimaryDurable: boolean;
 };
 
@@ -106,11 +108,13 @@ export function toleranceOf(view: ClusterView): Tolerance | undefined {
   if (facts === undefined || primary === undefined || !isServing(view, primary)) return undefined;
   const replicas = possibleHolders(facts).filter(({ addr }) => addr !== primary.addr);
   const reliable = replicas.filter((holder) => remembers(facts, holder));
+  const damaged = reliable.filter(({ status }) => status?.hasFailedWrites === true).map(({ addr }) => addr);
   return {
     waitReplicas: facts.waitReplicas,
     nodeCount: facts.nodes.length,
     confirming: primary.status.onlineReplicas.filter(({ isActive }) => isActive).length,
-    losses: Math.max(0, reliable.length - witnessesNeeded(facts) + 1),
+    losses: Math.max(0, reliable.length - Math.max(witnessesNeeded(facts) - 1, damaged.length)),
+    damaged,
     unreliable: replicas.filter((holder) => !reliable.includes(holder)).map(({ addr }) => addr),
     isPrimaryDurable: facts.roster?.durable?.addr === primary.addr,
   };
