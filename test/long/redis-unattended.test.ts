@@ -75,6 +75,46 @@ void describe("Redis without an operator", { concurrency: 3 }, () => {
     assert.ok(await isPrimary(intact));
   });
 
+  void test("a replica that a full sync has repaired can replace the primary after a change of the leader", async (t) => {
+    const {
+      primary,
+      replica,
+      sees,
+      succeed: run,
+      restartCoordinator,
+    } = await startManagedRedis(t, {
+      config: { "repl-backlog-size": "16384", "replica-read-only": "no" },
+      policy: "{wait_replicas: 1}",
+    });
+    await replica.call("LPUSH", "counter", "not a number");
+    await primary.call("INCR", "counter");
+    await sees(
+      ["failovers", "check", "cache"],
+      /failover would wait for it, because replicated writes have failed/,
+    );
+    // The replica misses more than the backlog holds.
+    await primary.call("CONFIG", "SET", "client-output-buffer-limit", "replica 1 1 0");
+    await primary.call("SET", "filler", "x".repeat(1_000_000));
+    await primary.call("SET", "filler", "x".repeat(1_000_000));
+    await primary.call("CONFIG", "SET", "client-output-buffer-limit", "replica 0 0 0");
+    await until(
+      async () => (await replica.call("TYPE", "counter").catch(String)) === "string",
+      "the full sync",
+    );
+    await sees(["failovers", "check", "cache"], /is ready for automatic failover/);
+    await primary.call("INCR", "counter");
+    await until(async () => (await replica.call("GET", "counter")) === "2", "a write hides the sync");
+    // The log is ordered, so the leader's finding is committed before this change.
+    await run("nodes", "spare", "cache", replica.addr);
+
+    await restartCoordinator();
+    await sees(["failovers", "check", "cache"], /is ready for automatic failover/);
+    await primary.kill("SIGKILL");
+
+    await until(() => replica.isWritable(), "the replica is promoted");
+    assert.equal(await replica.call("GET", "counter"), "2");
+  });
+
   void test("a drained replica that replaces the primary gets the writes", async (t) => {
     const { primary, replica, succeed: run, sees, duckctl } = await startManagedRedis(t);
     await run("nodes", "drain", "cache", replica.addr, "--yes");

@@ -182,4 +182,6 @@ export type ReplicaEvidence = {
   readonly isSlow?: true;
   /** While `syncing`: the replication ID of the dataset that the sync may overwrite. */
   readonly releasedId?: string;
+  /** How many of this process's failed writes came before a full sync, which has replaced the damaged dataset. */
+  readonly repairedWrites?: number;
 };

@@ -28,7 +28,7 @@ type Sample = {
 
 export type ReplicationObservation = {
   readonly primary: ServerStatus;
-  readonly replicas: readonly Pick<ServerView, "addr" | "status">[];
+  readonly replicas: readonly Pick<ServerView, "addr" | "status" | "repairedWrites">[];
   /** The primary has kept responding while its agent was silent. */
   readonly isAgentAbsent?: boolean;
   readonly minReplicas?: ReplicationEvidence["minReplicas"];
@@ -73,11 +73,11 @@ export class EvidenceTracker {
     const isSameProcess = before?.runId === primary.runId;
     if (!isSameProcess) this.#samples = [];
     const lineage = { history: epochsOf(primary, before?.history ?? [], isSameProcess), keys: primary.keys };
-    const entries = replicas.flatMap(({ addr, status }) => {
+    const entries = replicas.flatMap(({ addr, status, repairedWrites }) => {
       const earlier = isSameProcess ? before.replicas[addr] : undefined;
       const mayHaveDiverged = status !== null && mayHoldOwnWrites(status, earlier, lineage);
       const entry = mayHaveDiverged ? undefined : this.#evaluateReplica(addr, status, earlier, observation);
-      return entry === undefined ? [] : [[addr, entry] as const];
+      return entry === undefined ? [] : [[addr, withRepairs(entry, repairedWrites)] as const];
     });
     const known = Object.fromEntries(entries);
     const rejection = this.#rejection(isSameProcess ? before.rejection : undefined, observation);
@@ -139,7 +139,7 @@ export class EvidenceTracker {
     const requiredOffset = this.#gapEnd(last.atMs - maxLagMs)
       ? undefined
       : this.#sampleAt(last.atMs - maxLagMs)?.writtenOffset;
-    const firstOffset = Math.min(settledOffset, this.#samples[0]?.writtenOffset ?? 0);
+    const firstOffset = this.#samples[0]?.writtenOffset ?? 0;
     const required = requiredOffset === undefined ? firstOffset > 0 && { firstOffset } : { requiredOffset };
     // A rewrite may shrink the AOF at any moment, and a power loss may take what the last seconds have added.
     const aofBytes = Math.min(...this.#samples.map((sample) => sample.aofBytes));
@@ -318,6 +318,14 @@ export class EvidenceTracker {
     const isGap = before !== undefined && after !== undefined && after.atMs - before.atMs >= TIMING.absentMs;
     return isGap && after.writtenOffset !== before.writtenOffset ? after : undefined;
   }
+}
+
+/** @param count Undefined if this leader has never reached the replica. */
+function withRepairs(
+  { repairedWrites: recorded = 0, ...entry }: ReplicaEvidence,
+  count = recorded,
+): ReplicaEvidence {
+  return count === 0 ? entry : { ...entry, repairedWrites: count };
 }
 
 function mayHoldOwnWrites(

@@ -11,7 +11,11 @@ import type { ServerStatus } from "../../../common/redis/status.js";
 import type { Replica } from "../../../coordinator/replica/replica.js";
 import { failoverInProgress, isForeignNode } from "../../../coordinator/state/failover/failovers.js";
 import { allows } from "../../../coordinator/state/features.js";
-import type { FailoverRecord, ReplicationEvidence } from "../../../coordinator/state/failover/model.js";
+import type {
+  FailoverRecord,
+  ReplicaEvidence,
+  ReplicationEvidence,
+} from "../../../coordinator/state/failover/model.js";
 import type { NodeRecord } from "../../../coordinator/state/model.js";
 import { failoverPolicyOf } from "../../../coordinator/state/failover/policy.js";
 import { lastChange, primaryRecord } from "../../../coordinator/state/failover/primary.js";
@@ -443,7 +447,9 @@ export class ClusterObserver {
         onTakeover,
       },
     });
-    return new Probe(driver, clock, onChange, identify);
+    const recorded = (): ReplicaEvidence | undefined =>
+      primaryRecord(replica.state, cluster)?.replication?.replicas[addr];
+    return new Probe(driver, clock, onChange, identify, recorded);
   }
 
   #driverOptions(addr: string): DriverOptions {

@@ -13,12 +13,13 @@ import { until } from "../../../test/support/until.js";
 import { RedisDriver } from "../client/driver.js";
 import { Probe } from "./probe.js";
 
-function probeOf(driver: RedisDriver): Probe {
+function probeOf(driver, recorded?): Probe {
   return new Probe(
     driver,
     systemClock,
     () => undefined,
     () => null,
+    () => recorded,
   );
 }
 
@@ -64,6 +65,19 @@ test("a full sync repairs a damaged replica until the next write fails, and a pa
 
   await primary.client.append("text", "b");
   assert.equal(await isDamagedInSync(), true);
+});
+
+test("an earlier leader's record of a repair holds only for that process and those failures", async () => {
+  const isDamaged = async (changes) => {
+    const status = aStatus({ runId: "run", hasFailedWrites: true, failedWrites: 2, ...changes });
+    const probe = probeOf({ status: async () => status }, { runId: "run", repairedWrites: 2 });
+    await probe.refresh(false);
+    return probe.result.status?.hasFailedWrites;
+  };
+
+  assert.equal(await isDamaged({}), false);
+  for (const changes of [{ failedWrites: 3 }, { failedWrites: 1 }, { runId: "next" }])
+    assert.equal(await isDamaged(changes), true);
 });
 
 const SYNCING = { isLinkUp: false, isSyncing: true };

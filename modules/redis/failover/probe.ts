@@ -8,6 +8,7 @@ import type { RedisDriver } from "../client/driver.js";
 import { isLoginFailure } from "../../../common/redis/login-failure.js";
 import { isHangUp, isConnectionRefused } from "../../../common/redis/resp/connection-error.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
+import type { ReplicaEvidence } from "../../../coordinator/state/failover/model.js";
 import type { ProbeFailure, ServerView } from "./view.js";
 import type { ServerSample } from "../../../common/model/redis/lease.js";
 import { outlineOf } from "../client/sampler.js";
@@ -27,6 +28,7 @@ export type ProbeResult = Pick<
   | "lastStatus"
   | "wasRefused"
   | "isRecovering"
+  | "repairedWrites"
 > & {
   /** For how long the process had responded without interruption, at `probedMs`. */
   readonly respondingMs: number;
@@ -39,8 +41,7 @@ export class Probe {
   readonly #onLateResult: () => void;
   readonly #identify: (status: ServerStatus) => ProbeFailure | null;
   #result: ProbeResult;
-  /** The failed writes of this process that came before a full sync, which has replaced the damaged dataset. */
-  #repairedWrites = 0;
+  readonly #recorded: () => ReplicaEvidence | undefined;
   #outline = "";
   /** The last series of failed probes, with less than `absentMs` between them. */
   readonly #trouble = { sinceMs: -Infinity, untilMs: -Infinity };
@@ -52,13 +53,16 @@ export class Probe {
   /**
    * @param onLateResult Called when a server that was silent responds, or when `syncsEveryWrite` changes.
    * @param identify Returns a failure for a process that is not this node.
+   * @param recorded What earlier leaders have found out about the server.
    */
   constructor(
     driver: RedisDriver,
     clock: Clock,
     onLateResult: () => void,
     identify: (status: ServerStatus) => ProbeFailure | null,
+    recorded: () => ReplicaEvidence | undefined = () => undefined,
   ) {
+    this.#recorded = recorded;
     this.#identify = identify;
     this.driver = driver;
     this.#clock = clock;
@@ -191,15 +195,17 @@ export class Probe {
       (status.failsafeQueries !== null || last.errorReplies === status.errorReplies) &&
       last.commandCount <= status.commandCount;
     const queriedMs = isUnqueried ? before.queriedMs : probedMs;
-    this.#repairedWrites = repairedWrites(this.#repairedWrites, last, status);
+    const repairedWrites =
+      last === null
+        ? recordedRepairs(this.#recorded(), status)
+        : repairsSince(last, before.repairedWrites ?? 0, status);
     this.#outline = outlineOf(status);
     if (before.failure !== null) this.#trouble.untilMs = last?.runId === status.runId ? probedMs : -Infinity;
     const { sinceMs, untilMs } = this.#trouble;
     this.#result = {
       status:
-        this.#repairedWrites === 0
-          ? status
-          : { ...status, hasFailedWrites: status.failedWrites > this.#repairedWrites },
+        repairedWrites === 0 ? status : { ...status, hasFailedWrites: status.failedWrites > repairedWrites },
+      repairedWrites,
       ip: this.driver.remoteIp,
       rewriteError: this.driver.rewriteError,
       lastStatus: status,
@@ -233,10 +239,15 @@ export class Probe {
   }
 }
 
+function recordedRepairs(entry: ReplicaEvidence | undefined, { runId, failedWrites }: ServerStatus): number {
+  const count = entry?.runId === runId ? (entry.repairedWrites ?? 0) : 0;
+  return count <= failedWrites ? count : 0;
+}
+
 /** A long sync is seen while it runs, and a short one by the new backlog. Writes that failed after `last` may follow it. */
-function repairedWrites(before: number, last: ServerStatus | null, status: ServerStatus): number {
+function repairsSince(last: ServerStatus, before: number, status: ServerStatus): number {
   const wasReset =
-    last?.runId !== status.runId ||
+    last.runId !== status.runId ||
     status.commandCount < last.commandCount ||
     status.failedWrites < last.failedWrites;
   if (wasReset) return 0;

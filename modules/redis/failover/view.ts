@@ -60,6 +60,8 @@ export type ServerView = {
   readonly ip?: string | undefined;
   /** The server has closed the connection of its last response in an orderly way, which a firewall does not. */
   readonly isClosedByServer?: boolean;
+  /** See `ReplicaEvidence`. */
+  readonly repairedWrites?: number;
   /** Its host has refused a connection since its last response. The host may have lost power after that. */
   readonly wasRefused?: boolean;
   /** Its last response to this leader. */
