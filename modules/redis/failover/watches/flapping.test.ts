@@ -92,3 +92,23 @@ test("the verdict holds during a gap that is longer than down_after, and ends if
     [false, true, true, false],
   );
 });
+
+test("a fence does not end the outage of a flapping primary that rejects writes, unless no failover follows", () => {
+  const watch = new FlappingWatch();
+  const cluster = {
+    servers: [aServer("b:1", { source: "a:1" })],
+    evidence: { replicas: {}, minReplicas: { count: 1, maxLagMs: 2_000 } },
+    policy: { downAfterMs: 5_000 },
+  };
+  const failedSinceMs = (nowMs, role) => {
+    const silent = aServer("a:1", null, { respondedMs: 0, failure: { kind: "silent", message: "" } });
+    watch.apply(silent, { ...cluster, nowMs: nowMs - 100 });
+    return watch.apply(aServer("a:1", { role, replicaSilencesMs: [] }), { ...cluster, nowMs }).isolation
+      ?.sinceMs;
+  };
+
+  assert.equal(failedSinceMs(4_000, "fenced"), undefined);
+  assert.equal(failedSinceMs(8_000, "primary"), 0);
+  assert.equal(failedSinceMs(30_000, "fenced"), 0);
+  assert.equal(failedSinceMs(60_000, "fenced"), undefined);
+});

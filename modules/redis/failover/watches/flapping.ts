@@ -68,7 +68,12 @@ function followRejections(
   if (failure?.kind === "silent")
     return { sinceMs: respondedMs, isFlapping: false, ...outage, silentMs: nowMs };
   const isRejecting = status?.role === "primary" && status.replicaSilencesMs.every((ms) => ms > maxLagMs);
-  return isRejecting && outage !== undefined && nowMs - outage.silentMs < downAfterMs
+  // Resuming a fenced one would cancel the failover that waits for data.
+  const isHeld =
+    status?.role === "fenced" &&
+    outage?.isFlapping === true &&
+    nowMs - outage.sinceMs < TIMING.dataWaitMs + downAfterMs;
+  return (isRejecting || isHeld) && outage !== undefined && nowMs - outage.silentMs < downAfterMs
     ? { ...outage, isFlapping: true }
     : undefined;
 }
