@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { aServer, aView } from "../../../../test/support/failover-views.js";
+import { NOW_MS, aServer, aView } from "../../../../test/support/failover-views.js";
 import { outageProblems } from "./problems.js";
 
 test("a primary is said to accept no writes only if the leader has seen that", () => {
@@ -23,4 +23,14 @@ test("a doubt about who reaches the primary does not hide that it is fenced", ()
   assert.match(problemOf("primary").message, /other hosts reach the primary a:1/);
   assert.match(problemOf("fenced").message, /a:1 is fenced and rejects writes/);
   assert.notEqual(problemOf("fenced").severity, "warning");
+});
+
+test("a primary that only others have seen for seconds is a warning", () => {
+  const problemsAfter = (silenceMs: number) => {
+    const times = { probedMs: NOW_MS - silenceMs, writableMs: NOW_MS };
+    return outageProblems("cache", aView([aServer("a:1", null, times)]));
+  };
+
+  assert.deepEqual(problemsAfter(1_000), []);
+  assert.match(problemsAfter(7_000)[0].message, /a:1 has failed to respond to the leader/);
 });

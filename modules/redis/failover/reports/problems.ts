@@ -100,7 +100,7 @@ export function outageProblems(name: string, view: ClusterView | null): readonly
   if (primary === undefined || isHeldByOperator(view, primary)) return [];
   const silenceMs = nowMs - (primary.writableMs ?? -Infinity);
   if (isServing(view, primary) || (primary.isolation === undefined && silenceMs < TIMING.absentMs)) {
-    const message = doubtAbout(primary);
+    const message = doubtAbout(primary, nowMs);
     return message === null ? [] : [{ severity: "warning", isFallback: true, message, hint }];
   }
   if (primary.status?.role === "fenced") return [{ isFallback: true, ...fencedPrimary(name, primary.addr) }];
@@ -113,13 +113,16 @@ export function outageProblems(name: string, view: ClusterView | null): readonly
 }
 
 /** Why clients may be unable to use a primary that has just worked for the leader or its agent. */
-function doubtAbout({ addr, status, isRecovering, mayBeIsolated }: ServerView): string | null {
+function doubtAbout(
+  { addr, status, probedMs, isRecovering, mayBeIsolated }: ServerView,
+  nowMs: number,
+): string | null {
   if (
     mayBeIsolated === true &&
     (status === null || (status.role === "primary" && status.activeReplicas === 0))
   )
     return `No replica or coordinator has shown yet that other hosts reach the primary ${addr}`;
-  return isRecovering === true
+  return isRecovering === true || (status === null && nowMs - probedMs >= TIMING.absentMs)
     ? `The primary ${addr} has failed to respond to the leader in the last seconds, so writes may still fail`
     : null;
 }
