@@ -144,6 +144,8 @@ export type ReplicationEvidence = {
     /** The offset at most `max_lag` earlier. */
     readonly requiredOffset: number;
   };
+  /** By address. Absent if there are none. */
+  readonly repairs?: Readonly<Record<string, Repair>>;
   /** Present with `wait_replicas`. */
   readonly roster?: Roster;
   /** The last observation of a primary that does not respond. Absent while it responds, or if no leader saw it fail. */
@@ -171,6 +173,9 @@ export type ReplicationEpoch = {
   readonly endOffset: number | null;
 };
 
+/** A full sync has replaced the dataset on which these replicated writes had failed. Redis keeps counting them. */
+export type Repair = { readonly runId: string; readonly failedWrites: number };
+
 export type ReplicaEvidence = {
   /** The `run_id` of the process that was last seen in sync. */
   readonly runId: string;
@@ -182,6 +187,4 @@ export type ReplicaEvidence = {
   readonly isSlow?: true;
   /** While `syncing`: the replication ID of the dataset that the sync may overwrite. */
   readonly releasedId?: string;
-  /** How many of this process's failed writes came before a full sync, which has replaced the damaged dataset. */
-  readonly repairedWrites?: number;
 };

@@ -28,10 +28,11 @@ type Sample = {
 
 export type ReplicationObservation = {
   readonly primary: ServerStatus;
-  readonly replicas: readonly Pick<ServerView, "addr" | "status" | "repairedWrites">[];
+  readonly replicas: readonly Pick<ServerView, "addr" | "status">[];
   /** The primary has kept responding while its agent was silent. */
   readonly isAgentAbsent?: boolean;
   readonly minReplicas?: ReplicationEvidence["minReplicas"];
+  readonly repairs?: ReplicationEvidence["repairs"];
   readonly syncsEveryWrite?: boolean | undefined;
   readonly policy: FailoverPolicy;
   readonly nowMs: number;
@@ -73,11 +74,11 @@ export class EvidenceTracker {
     const isSameProcess = before?.runId === primary.runId;
     if (!isSameProcess) this.#samples = [];
     const lineage = { history: epochsOf(primary, before?.history ?? [], isSameProcess), keys: primary.keys };
-    const entries = replicas.flatMap(({ addr, status, repairedWrites }) => {
+    const entries = replicas.flatMap(({ addr, status }) => {
       const earlier = isSameProcess ? before.replicas[addr] : undefined;
       const mayHaveDiverged = status !== null && mayHoldOwnWrites(status, earlier, lineage);
       const entry = mayHaveDiverged ? undefined : this.#evaluateReplica(addr, status, earlier, observation);
-      return entry === undefined ? [] : [[addr, withRepairs(entry, repairedWrites)] as const];
+      return entry === undefined ? [] : [[addr, entry] as const];
     });
     const known = Object.fromEntries(entries);
     const rejection = this.#rejection(isSameProcess ? before.rejection : undefined, observation);
@@ -100,6 +101,7 @@ export class EvidenceTracker {
       ...(overdueOffset !== undefined && { overdueOffset }),
       ...(outdated.length > 0 && { outdated }),
       ...(observation.minReplicas && { minReplicas: observation.minReplicas }),
+      ...(observation.repairs && { repairs: observation.repairs }),
       ...(rejection && { rejection }),
       ...(observation.isAgentAbsent === true && {
         agentAbsentAtMs: before?.agentAbsentAtMs ?? Math.round(wallMs),
@@ -320,14 +322,6 @@ export class EvidenceTracker {
   }
 }
 
-/** @param count Undefined if this leader has never reached the replica. */
-function withRepairs(
-  { repairedWrites: recorded = 0, ...entry }: ReplicaEvidence,
-  count = recorded,
-): ReplicaEvidence {
-  return count === 0 ? entry : { ...entry, repairedWrites: count };
-}
-
 function mayHoldOwnWrites(
   status: ServerStatus,
   known: ReplicaEvidence | undefined,
@@ -382,6 +376,7 @@ export function evidenceAfterPromotion(
     term,
     ...lineage,
     replicas: isSameProcess ? before.replicas : replicas,
+    ...(before?.repairs && { repairs: before.repairs }),
     ...(outdated.length > 0 && { outdated }),
   };
 }

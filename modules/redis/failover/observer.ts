@@ -11,11 +11,7 @@ import type { ServerStatus } from "../../../common/redis/status.js";
 import type { Replica } from "../../../coordinator/replica/replica.js";
 import { failoverInProgress, isForeignNode } from "../../../coordinator/state/failover/failovers.js";
 import { allows } from "../../../coordinator/state/features.js";
-import type {
-  FailoverRecord,
-  ReplicaEvidence,
-  ReplicationEvidence,
-} from "../../../coordinator/state/failover/model.js";
+import type { FailoverRecord, ReplicationEvidence } from "../../../coordinator/state/failover/model.js";
 import type { NodeRecord } from "../../../coordinator/state/model.js";
 import { failoverPolicyOf } from "../../../coordinator/state/failover/policy.js";
 import { lastChange, primaryRecord } from "../../../coordinator/state/failover/primary.js";
@@ -273,7 +269,9 @@ export class ClusterObserver {
       }
       const isAgentAbsent = tracked.absentReportMs === primary.agent?.reportedMs;
       const { status, syncsEveryWrite } = primary;
+      const repairs = servers.flatMap(({ addr, repair }) => (repair ? [[addr, repair] as const] : []));
       tracker.observe({
+        repairs: repairs.length === 0 ? undefined : Object.fromEntries(repairs),
         primary: status,
         syncsEveryWrite,
         replicas,
@@ -447,9 +445,8 @@ export class ClusterObserver {
         onTakeover,
       },
     });
-    const recorded = (): ReplicaEvidence | undefined =>
-      primaryRecord(replica.state, cluster)?.replication?.replicas[addr];
-    return new Probe(driver, clock, onChange, identify, recorded);
+    const repair = primaryRecord(replica.state, cluster)?.replication?.repairs?.[addr];
+    return new Probe(driver, clock, onChange, identify, repair);
   }
 
   #driverOptions(addr: string): DriverOptions {

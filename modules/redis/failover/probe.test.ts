@@ -19,7 +19,7 @@ function probeOf(driver, recorded?): Probe {
     systemClock,
     () => undefined,
     () => null,
-    () => recorded,
+    recorded,
   );
 }
 
@@ -70,7 +70,7 @@ test("a full sync repairs a damaged replica until the next write fails, and a pa
 test("an earlier leader's record of a repair holds only for that process and those failures", async () => {
   const isDamaged = async (changes) => {
     const status = aStatus({ runId: "run", hasFailedWrites: true, failedWrites: 2, ...changes });
-    const probe = probeOf({ status: async () => status }, { runId: "run", repairedWrites: 2 });
+    const probe = probeOf({ status: async () => status }, { runId: "run", failedWrites: 2 });
     await probe.refresh(false);
     return probe.result.status?.hasFailedWrites;
   };
@@ -92,7 +92,7 @@ for (const [what, later, isDamaged] of [
   test(`a damaged replica is ${isDamaged ? "still damaged" : "repaired"} after ${what}`, async () => {
     const damaged = { isLinkUp: true, hasFailedWrites: true, failedWrites: 2, commandCount: 9 };
     const statuses = [{}, ...later].map((change): ServerStatus => aStatus({ ...damaged, ...change }));
-    const probe = probeOf({ status: async () => statuses.shift() } as RedisDriver);
+    const probe = probeOf({ status: async () => statuses.shift() });
 
     while (statuses.length > 0) await probe.refresh(false);
 

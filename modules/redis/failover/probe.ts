@@ -8,7 +8,7 @@ import type { RedisDriver } from "../client/driver.js";
 import { isLoginFailure } from "../../../common/redis/login-failure.js";
 import { isHangUp, isConnectionRefused } from "../../../common/redis/resp/connection-error.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
-import type { ReplicaEvidence } from "../../../coordinator/state/failover/model.js";
+import type { Repair } from "../../../coordinator/state/failover/model.js";
 import type { ProbeFailure, ServerView } from "./view.js";
 import type { ServerSample } from "../../../common/model/redis/lease.js";
 import { outlineOf } from "../client/sampler.js";
@@ -28,7 +28,7 @@ export type ProbeResult = Pick<
   | "lastStatus"
   | "wasRefused"
   | "isRecovering"
-  | "repairedWrites"
+  | "repair"
 > & {
   /** For how long the process had responded without interruption, at `probedMs`. */
   readonly respondingMs: number;
@@ -41,7 +41,6 @@ export class Probe {
   readonly #onLateResult: () => void;
   readonly #identify: (status: ServerStatus) => ProbeFailure | null;
   #result: ProbeResult;
-  readonly #recorded: () => ReplicaEvidence | undefined;
   #outline = "";
   /** The last series of failed probes, with less than `absentMs` between them. */
   readonly #trouble = { sinceMs: -Infinity, untilMs: -Infinity };
@@ -53,16 +52,15 @@ export class Probe {
   /**
    * @param onLateResult Called when a server that was silent responds, or when `syncsEveryWrite` changes.
    * @param identify Returns a failure for a process that is not this node.
-   * @param recorded What earlier leaders have found out about the server.
+   * @param repair What an earlier leader has recorded.
    */
   constructor(
     driver: RedisDriver,
     clock: Clock,
     onLateResult: () => void,
     identify: (status: ServerStatus) => ProbeFailure | null,
-    recorded: () => ReplicaEvidence | undefined = () => undefined,
+    repair?: Repair,
   ) {
-    this.#recorded = recorded;
     this.#identify = identify;
     this.driver = driver;
     this.#clock = clock;
@@ -78,6 +76,7 @@ export class Probe {
       unlinkedSinceMs: null,
       advancedMs: -Infinity,
       respondingMs: 0,
+      repair,
     };
   }
 
@@ -195,17 +194,13 @@ export class Probe {
       (status.failsafeQueries !== null || last.errorReplies === status.errorReplies) &&
       last.commandCount <= status.commandCount;
     const queriedMs = isUnqueried ? before.queriedMs : probedMs;
-    const repairedWrites =
-      last === null
-        ? recordedRepairs(this.#recorded(), status)
-        : repairsSince(last, before.repairedWrites ?? 0, status);
+    const repair = repairOf(before.repair, last, status);
     this.#outline = outlineOf(status);
     if (before.failure !== null) this.#trouble.untilMs = last?.runId === status.runId ? probedMs : -Infinity;
     const { sinceMs, untilMs } = this.#trouble;
     this.#result = {
-      status:
-        repairedWrites === 0 ? status : { ...status, hasFailedWrites: status.failedWrites > repairedWrites },
-      repairedWrites,
+      status: repair ? { ...status, hasFailedWrites: status.failedWrites > repair.failedWrites } : status,
+      repair,
       ip: this.driver.remoteIp,
       rewriteError: this.driver.rewriteError,
       lastStatus: status,
@@ -239,20 +234,21 @@ export class Probe {
   }
 }
 
-function recordedRepairs(entry: ReplicaEvidence | undefined, { runId, failedWrites }: ServerStatus): number {
-  const count = entry?.runId === runId ? (entry.repairedWrites ?? 0) : 0;
-  return count <= failedWrites ? count : 0;
-}
-
 /** A long sync is seen while it runs, and a short one by the new backlog. Writes that failed after `last` may follow it. */
-function repairsSince(last: ServerStatus, before: number, status: ServerStatus): number {
+function repairOf(
+  before: Repair | undefined,
+  last: ServerStatus | null,
+  status: ServerStatus,
+): Repair | undefined {
+  const { runId, failedWrites } = last ?? before ?? status;
   const wasReset =
-    last.runId !== status.runId ||
-    status.commandCount < last.commandCount ||
-    status.failedWrites < last.failedWrites;
-  if (wasReset) return 0;
-  const hasSynced = status.isLinkUp && (last.isSyncing || (status.backlogStart ?? 0) > last.offset);
-  return hasSynced ? last.failedWrites : before;
+    runId !== status.runId ||
+    status.commandCount < (last?.commandCount ?? 0) ||
+    status.failedWrites < failedWrites;
+  if (wasReset || failedWrites === 0) return undefined;
+  const hasSynced =
+    last !== null && status.isLinkUp && (last.isSyncing || (status.backlogStart ?? 0) > last.offset);
+  return hasSynced ? { runId, failedWrites } : before;
 }
 
 function kindOf(thrown: unknown): ProbeFailure["kind"] {

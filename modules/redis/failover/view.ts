@@ -6,6 +6,7 @@ import type { ServerStatus } from "../../../common/redis/status.js";
 import type {
   ConfirmedWrites,
   FailoverRecord,
+  Repair,
   ReplicationEvidence,
 } from "../../../coordinator/state/failover/model.js";
 import type { NodeRecord } from "../../../coordinator/state/model.js";
@@ -60,8 +61,7 @@ export type ServerView = {
   readonly ip?: string | undefined;
   /** The server has closed the connection of its last response in an orderly way, which a firewall does not. */
   readonly isClosedByServer?: boolean;
-  /** See `ReplicaEvidence`. */
-  readonly repairedWrites?: number;
+  readonly repair?: Repair | undefined;
   /** Its host has refused a connection since its last response. The host may have lost power after that. */
   readonly wasRefused?: boolean;
   /** Its last response to this leader. */
