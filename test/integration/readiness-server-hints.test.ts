@@ -359,7 +359,7 @@ void describe("data and files", () => {
       assert.match(await readFile(logfile, "utf8"), /out of range.* command 'select'/);
       assert.match(
         hint,
-        /^Its Redis log names the commands\. Correct the cause.*restart it without its RDB and AOF files, which discards/,
+        /^The replica's Redis log names the commands\. Correct the cause.*restart it without its RDB and AOF files, which discards/,
       );
       const [name = "", value = ""] = partsOf(
         databases.hint,

@@ -90,7 +90,7 @@ void describe("Redis without an operator", { concurrency: 3 }, () => {
     await primary.call("INCR", "counter");
     await sees(
       ["failovers", "check", "cache"],
-      /failover would wait for it, because replicated writes have failed/,
+      /failover could wait for it, because replicated writes have failed/,
     );
     // The replica misses more than the backlog holds.
     await primary.call("CONFIG", "SET", "client-output-buffer-limit", "replica 1 1 0");

@@ -141,12 +141,15 @@ function checkRequestLimits(server: InspectedServer, others: readonly InspectedS
   });
 }
 
+export const REPAIR_HINT =
+  "The replica's Redis log names the commands. Correct the cause. Then replace the replica with a new one. Or, while the primary works, restart it without its RDB and AOF files, which discards its copy of the data. Only if its log shows a full sync after the last CRITICAL line, run CONFIG RESETSTAT on it instead";
+
 /** The trace of any difference that the other checks cannot see, such as a renamed command. */
 function checkRejectedWrites({ info }: InspectedServer): CheckFinding | [] {
   if (info.get("role") === "master" || (numberOf(info, "unexpected_error_replies") ?? 0) === 0) return [];
   return advice(
-    `Replicated writes have failed on ${AFFECTED} (unexpected_error_replies), so its data may differ from the primary's, and a failover prefers other replicas unless a leader has seen a full sync since`,
-    "Its Redis log names the commands. Correct the cause. Then replace the replica with a new one. Or, while the primary works, restart it without its RDB and AOF files, which discards its copy of the data. If it has had a full sync since, run CONFIG RESETSTAT on it",
+    `Replicated writes have failed on ${AFFECTED} (unexpected_error_replies). Until a leader has seen a full sync, such a replica may differ from the primary, and a failover prefers the others`,
+    REPAIR_HINT,
   );
 }
 

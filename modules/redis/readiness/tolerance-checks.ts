@@ -4,6 +4,7 @@ import type { Assessment } from "../failover/reports/assessment.js";
 import type { Tolerance } from "../failover/datasets/confirmed-writes.js";
 import { advice, blocker, passed } from "./item.js";
 import type { CheckFinding, ReadinessItem } from "./item.js";
+import { REPAIR_HINT } from "./settings-checks.js";
 
 export function toleranceChecks(
   cluster: string,
@@ -26,23 +27,24 @@ function findingOf(cluster: string, tolerance: Tolerance): CheckFinding {
       `wait_replicas is ${waitReplicas}, which needs ${waitReplicas + 1} servers, but the cluster has ${nodeCount}`,
       `Lower wait_replicas, or add a server: duckctl nodes add ${cluster} ADDR`,
     );
+  const unseen = unreliable.filter((addr) => !damaged.includes(addr));
   const cause =
-    unreliable.length === 0
-      ? "too few replicas have caught up"
-      : `${unreliable.join(", ")} could hold confirmed writes that a failover cannot see`;
-  const hint = [
-    `Bring back each missing node, or delete it from the cluster while the primary works: duckctl nodes remove ${cluster} ADDR`,
-    "A replica that is not a node must stop replicating, or be added",
-    "A server that has restarted counts again once it has caught up",
-  ].join(". ");
-  if (losses === 0 && damaged.length > 0 && unreliable.length === 0)
-    return blocker(
-      `If the primary were lost now, failover would wait for it, because replicated writes have failed on ${damaged.join(", ")} (wait_replicas)`,
-      "Repair a replica, as the check `settings` describes",
-    );
+    unseen.length > 0
+      ? `${unseen.join(", ")} could hold confirmed writes that a failover cannot see`
+      : damaged.length > 0
+        ? `replicated writes have failed on ${damaged.join(", ")}`
+        : "too few replicas have caught up";
+  const hint =
+    unseen.length === 0 && damaged.length > 0
+      ? REPAIR_HINT
+      : [
+          `Bring back each missing node, or delete it from the cluster while the primary works: duckctl nodes remove ${cluster} ADDR`,
+          "A replica that is not a node must stop replicating, or be added",
+          "A server that has restarted counts again once it has caught up",
+        ].join(". ");
   if (losses === 0)
     return blocker(
-      `If the primary were lost now, failover would wait for it, because ${cause} (wait_replicas)`,
+      `If the primary were lost now, failover ${damaged.length > 0 ? "could" : "would"} wait for it, because ${cause} (wait_replicas)`,
       hint,
     );
   if (confirming < waitReplicas)

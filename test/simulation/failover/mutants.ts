@@ -119,7 +119,7 @@ export const MUTANTS: readonly Mutant[] = [
   [
     "every replica is eligible",
     `${FAILOVER}/plan/shortfall.ts`,
-    "if (isProvenByLink(view, addr, status)) return unwatched;",
+    "if (isProvenByLink(view, addr, status)) return unobserved;",
     "return null;",
   ],
   [

@@ -336,6 +336,16 @@ test("a removed replica that is added again during the outage is promoted if it 
   assert.match(outcome([exited, fenced("b:1"), readded]), /^promote c:1: complete/);
 });
 
+test("a failover that waits names a damaged replica that is ahead of the intact one", () => {
+  const view = viewOf([exited, fenced("b:1", { hasFailedWrites: true, offset: 1_050 }), fenced("c:1")]);
+
+  assert.match(
+    missingProof(view, 0).message,
+    /b:1 has .* may lose the replicated writes that have failed on it/,
+  );
+  assert.match(missingProof(view, 0).message, /confirmed writes that c:1 lacks/);
+});
+
 test("the checklist fails while the failover waits", () => {
   const [item] = toleranceChecks("cache", assess(viewOf([exited, silent("b:1"), fenced("c:1")]), "a:1"));
 
@@ -359,11 +369,10 @@ test("the checklist says which losses the cluster survives at present", () => {
   assert.match(item([linked("b:1"), silent("c:1")]), /^failed: .*would wait.*c:1/);
   assert.match(item([linked("b:1"), linked("c:1", { runId: "new" })]), /^failed: .*would wait.*c:1/);
   const damaged = (addr: string) => linked(addr, { hasFailedWrites: true });
-  assert.match(item([damaged("b:1"), linked("c:1")]), /^ok: .* if the primary alone is lost\. /);
-  assert.match(item([damaged("b:1"), damaged("c:1")]), /^failed: .*would wait.*failed on b:1, c:1/);
+  assert.match(item([damaged("b:1"), linked("c:1")]), /^failed: .*could wait.*have failed on b:1 /);
   assert.match(
-    item([damaged("b:1"), damaged("c:1"), linked("d:1")], { waitReplicas: 2 }),
-    /the primary alone/,
+    item([...three, damaged("e:1")], { waitReplicas: 2 }),
+    /^warning: .* the primary alone .*failed on e:1/,
   );
   assert.match(item([...three, linked("e:1")], { waitReplicas: 2 }), /^ok: .* any 2 servers/);
   assert.match(item([...three, silent("e:1")], { waitReplicas: 2 }), /^warning: .* the primary alone .*e:1/);

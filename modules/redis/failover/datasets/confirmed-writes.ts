@@ -96,7 +96,7 @@ export type Tolerance = {
   readonly losses: number;
   /** Servers that a failover could not rely on now. */
   readonly unreliable: readonly string[];
-  /** Replicas on which replicated writes have failed. They can vouch for another server, but not replace the primary. */
+  /** Those of them on which replicated writes have failed. One that is ahead of the others leaves no proof. */
   readonly damaged: readonly string[];
   readonly isPrimaryDurable: boolean;
 };
@@ -107,15 +107,15 @@ export function toleranceOf(view: ClusterView): Tolerance | undefined {
   const facts = confirmationFacts(view);
   if (facts === undefined || primary === undefined || !isServing(view, primary)) return undefined;
   const replicas = possibleHolders(facts).filter(({ addr }) => addr !== primary.addr);
-  const reliable = replicas.filter((holder) => remembers(facts, holder));
-  const damaged = reliable.filter(({ status }) => status?.hasFailedWrites === true).map(({ addr }) => addr);
+  const damaged = replicas.filter(({ status }) => status?.hasFailedWrites === true);
+  const reliable = replicas.filter((holder) => remembers(facts, holder) && !damaged.includes(holder));
   return {
     waitReplicas: facts.waitReplicas,
     nodeCount: facts.nodes.length,
     confirming: primary.status.onlineReplicas.filter(({ isActive }) => isActive).length,
-    losses: Math.max(0, reliable.length - Math.max(witnessesNeeded(facts) - 1, damaged.length)),
-    damaged,
+    losses: Math.max(0, reliable.length - witnessesNeeded(facts) + 1),
     unreliable: replicas.filter((holder) => !reliable.includes(holder)).map(({ addr }) => addr),
+    damaged: damaged.map(({ addr }) => addr),
     isPrimaryDurable: facts.roster?.durable?.addr === primary.addr,
   };
 }

@@ -135,7 +135,8 @@ function describeRisk(view: ClusterView, server: LiveServer): string {
     return "any confirmed write, because it has restarted or was not seen in sync";
   // A replica counts as in sync while it lags by a second or two, and an AOF may lack as much.
   const marginMs = (known.runId === status.runId ? 2 : 4) * TIMING.secondMs;
-  return `the writes since ${formatUtcTime(inSyncMs - marginMs, wallMs)}`;
+  const failed = status.hasFailedWrites ? "the replicated writes that have failed on it, and " : "";
+  return `${failed}the writes since ${formatUtcTime(inSyncMs - marginMs, wallMs)}`;
 }
 
 /** One warning for the primary's replicas that are not nodes. */
