@@ -45,7 +45,12 @@ longTest(
     await step.waitFor();
     await withFixedData(page, async () => {
       await step.hover();
-      await page.getByRole("tooltip").getByText("Ended at").waitFor();
+      const tooltip = page.getByRole("tooltip");
+      await tooltip.getByText("Ended at").waitFor();
+      const [target, tip] = [await step.boundingBox(), await tooltip.boundingBox()];
+      const apart = (start, size) =>
+        Math.abs(tip[start] + tip[size] / 2 - target[start] - target[size] / 2) - tip[size] / 2;
+      assert.ok(apart("x", "width") < 40 && apart("y", "height") < 40, "the tooltip is beside the pointer");
     });
     const replica = await page.locator(".topology .linked a").innerText();
     // The demo's HAProxy routes only to the primary.

@@ -35,9 +35,10 @@ export function TooltipHost() {
   if (tooltip.value === null) return null;
   const { x, y, lines } = tooltip.value;
   // The tooltip opens towards the middle of the viewport, so that it stays inside.
+  const past = (offset: number): string => `${offset + GAP_PX}px`;
   const style = {
-    ...(x < innerWidth / 2 ? { left: x + GAP_PX } : { right: innerWidth - x + GAP_PX }),
-    ...(y < innerHeight / 2 ? { top: y + GAP_PX } : { bottom: innerHeight - y + GAP_PX }),
+    ...(x < innerWidth / 2 ? { left: past(x) } : { right: past(innerWidth - x) }),
+    ...(y < innerHeight / 2 ? { top: past(y) } : { bottom: past(innerHeight - y) }),
   };
   return (
     <div class="tooltip" role="tooltip" style={style}>

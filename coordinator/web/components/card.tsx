@@ -49,12 +49,18 @@ type FigureProps = {
 
 /** One headline number. Put several into `<div class="figures">`. */
 export function Figure({ label, value, note, href }: FigureProps) {
-  const Tag = href === undefined ? "div" : "a";
-  return (
-    <Tag class="card figure" href={href}>
+  const content = (
+    <>
       <span class="quiet">{label}</span>
       <b>{value}</b>
       <span class="quiet">{note}</span>
-    </Tag>
+    </>
+  );
+  return href === undefined ? (
+    <div class="card figure">{content}</div>
+  ) : (
+    <a class="card figure" href={href}>
+      {content}
+    </a>
   );
 }

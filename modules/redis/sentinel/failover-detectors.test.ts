@@ -4,7 +4,8 @@ import { connect, createServer } from "node:net";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { Redis } from "ioredis";
+// Version 6.2 drops its detectors when it loses the primary, and needs no delay.
+import { Redis } from "ioredis-6.0";
 
 import { systemClock } from "../../../common/async/clock.js";
 import { silentLogger } from "../../../common/logging/logger.js";

@@ -8,19 +8,17 @@ import type { ControlContext, Problem } from "../../context.js";
 import { sinceField } from "../since-field.js";
 
 export function agentProblems({ replica }: ControlContext): Problem[] {
-  return (
-    [...replica.state.agents.values()]
-      // A drained host is expected to be shut down.
-      .filter((agent) => agent.state === "lost" && agent.drain === undefined)
-      .map((agent) => ({
-        severity: "warning",
-        subject: `agent ${agent.id}`,
-        message: `The agent on host ${agent.host} is disconnected`,
-        hint: disconnectedHint(agent, declaredNodes(replica.state, agent.id).length),
-        consequence: "The coordinators check its nodes if they can reach them",
-        ...sinceField(agent.sinceMs),
-      }))
-  );
+  return [...replica.state.agents.values()]
+    // A drained host is expected to be shut down.
+    .filter((agent) => agent.state === "lost" && agent.drain === undefined)
+    .map((agent) => ({
+      severity: "warning",
+      subject: `agent ${agent.id}`,
+      message: `The agent on host ${agent.host} is disconnected`,
+      hint: disconnectedHint(agent, declaredNodes(replica.state, agent.id).length),
+      consequence: "The coordinators check its nodes if they can reach them",
+      ...sinceField(agent.sinceMs),
+    }));
 }
 
 function disconnectedHint({ id, host }: AgentRecord, nodeCount: number): string {
