@@ -7,6 +7,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 
 import { atEnd } from "../../test/support/at-end.js";
+import { quickIf } from "../../test/support/effort.js";
 import { freePort } from "../../test/support/free-port.js";
 import { needProgram } from "../../test/support/needs.js";
 import { until } from "../../test/support/until.js";
@@ -68,36 +69,36 @@ const LAYOUTS = [
 ];
 
 for (const { name, isSamePort = true, otherHost = "127.0.0.1", users = [0, NOBODY], ...both } of LAYOUTS)
-  test(`two containers with ${name} are told apart`, { skip }, async (t) => {
-    const port = await freePort();
-    const first = await startContainer(t, { ...both, port });
-    const second = await startContainer(t, {
-      ...both,
-      host: otherHost,
-      port: isSamePort ? port : await freePort(),
-    });
-    const found = [];
-    for (const user of users) {
-      process.seteuid?.(user);
+  for (const user of users)
+    // conda-forge's Node 20, on which CI runs the quick tests, disables seteuid.
+    quickIf(user === 0)(`user ${user} tells two containers with ${name} apart`, { skip }, async (t) => {
+      const port = await freePort();
+      const first = await startContainer(t, { ...both, port });
+      const second = await startContainer(t, {
+        ...both,
+        host: otherHost,
+        port: isSamePort ? port : await freePort(),
+      });
+      const found = [];
+      if (user !== 0) process.seteuid?.(user);
       try {
         for (const { fields, clientInfo } of [first, second])
           found.push(await findRedisProcess(fields, isSamePort ? clientInfo : denied));
       } finally {
-        process.seteuid?.(0);
+        if (user !== 0) process.seteuid?.(0);
       }
-    }
-    if (isSamePort) assert.equal((await findRedisProcess(first.fields, denied))?.hasExited?.(), undefined);
+      if (isSamePort) assert.equal((await findRedisProcess(first.fields, denied))?.hasExited?.(), undefined);
 
-    process.kill(first.pid, "SIGKILL");
-    const [killed] = found;
-    await until(() => killed?.hasExited?.() === true, "the first server has exited");
+      process.kill(first.pid, "SIGKILL");
+      const [killed] = found;
+      await until(() => killed?.hasExited?.() === true, "the first server has exited");
 
-    assert.deepEqual(
-      found.map((each) => each?.hasExited?.()),
-      users.flatMap(() => [true, false]),
-    );
-    assert.equal(await findRedisProcess(new Map([...second.fields, ["tcp_port", "1"]])), null);
-  });
+      assert.deepEqual(
+        found.map((each) => each?.hasExited?.()),
+        [true, false],
+      );
+      assert.equal(await findRedisProcess(new Map([...second.fields, ["tcp_port", "1"]])), null);
+    });
 
 test("a server is found although its uptime is not the age of its process", { skip }, async (t) => {
   const { fields, clientInfo } = await startContainer(t, { port: await freePort() });
