@@ -57,6 +57,8 @@ export class RunKeeper {
   /** The outcomes of runs without a record on disk, by path, until they are committed. */
   readonly #unrecorded = new Map<string, ActionOutcome>();
   #child: ChildProcess | null = null;
+  /** Whether the latest attempt to record a run failed. */
+  isFailing = false;
 
   constructor(options: RunKeeperOptions) {
     this.#options = options;
@@ -145,9 +147,15 @@ export class RunKeeper {
 
   /** Starts the keeper if needed and records the run on disk. Rejects if either fails. */
   async #writeOrder(run: RunAttempt, limitMs: number): Promise<PreparedRun> {
-    const order = this.#newOrder(run, limitMs);
-    await this.#notes.writeOrder(this.#notes.pathOf(run), order.note);
-    return order;
+    try {
+      const order = this.#newOrder(run, limitMs);
+      await this.#notes.writeOrder(this.#notes.pathOf(run), order.note);
+      this.isFailing = false;
+      return order;
+    } catch (thrown) {
+      this.isFailing = true;
+      throw thrown;
+    }
   }
 
   #newOrder(run: RunAttempt, limitMs: number): PreparedRun {

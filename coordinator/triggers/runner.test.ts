@@ -109,6 +109,25 @@ test("without a writable disk, a webhook is sent once, and a command catches up 
   assert.deepEqual([await lines(), received.length, runner.isImpaired()], [[`["${A}"]`], 1, false]);
 });
 
+test("a host whose disk recovers while a run is being started is not impaired", async (t) => {
+  const { replica, command, lines, dir } = await setUp(t);
+  await configure(replica, { command: `${command} ran` });
+  await writeFile(dir, "not a directory");
+  const propose: Replica["propose"] = async (request, by) => {
+    if (request.type === "startRun") await rm(dir);
+    return replica.propose(request, by);
+  };
+  const runner = run(t, { dir, replica: withPropose(replica, propose) });
+
+  await decide(replica, A, "unknown", "healthy");
+  await until(() => finished(replica).length === 1, "the record");
+
+  assert.deepEqual(
+    [finished(replica)[0]?.outcome, (await lines()).length, runner.isImpaired()],
+    ["succeeded", 1, false],
+  );
+});
+
 test("a run that ends after the leader gave it up is followed by the current list", async (t) => {
   const fixture = await setUp(t);
   const { replica, command, lines, dir } = fixture;

@@ -32,7 +32,10 @@ const LOST_OUTCOME = failedOutcome(
 );
 
 /** Runs commands in processes that outlive the coordinator, and saves their outcomes. */
-export type Keeper = Pick<RunKeeper, "prepare" | "run" | "inherited" | "forget" | "keepOnly" | "close">;
+export type Keeper = Pick<
+  RunKeeper,
+  "prepare" | "run" | "inherited" | "isFailing" | "forget" | "keepOnly" | "close"
+>;
 
 export type TriggerRunnerOptions = {
   readonly replica: Replica;
@@ -82,7 +85,7 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
   /** Stops retrying to commit results. */
   const stopCommitting = new AbortController();
   let cancelTimer: (() => void) | null = null;
-  let impairedInTerm: number | null = null;
+  let preparedInTerm: number | null = null;
 
   const costOf = (run: RunRecord): RunCost =>
     triggerOf(replica, run)?.actions.every(isMessageAction) === true ? "request" : "command";
@@ -140,7 +143,7 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
     const limitMs = runLimitMs(actionsOf(run, triggerOf(replica, run)));
     await cleanedUp;
     const order = await keeper.prepare({ ...run, attempts: run.attempts + 1 }, limitMs);
-    impairedInTerm = order === null ? replica.state.term : null;
+    preparedInTerm = replica.state.term;
     const proposedAtMs = clock.monotonicMs();
     const { result } = await replica.propose({ type: "startRun", runId: run.id, limitMs }, options.owner);
     // Rejected if the run was already started, for example before a restart, or if its cluster was removed.
@@ -231,7 +234,7 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
 
   return {
     wake,
-    isImpaired: () => impairedInTerm === replica.state.term,
+    isImpaired: () => keeper.isFailing && preparedInTerm === replica.state.term,
     stop: async (graceMs) => {
       stopping.abort();
       for (const unsubscribe of subscriptions) unsubscribe();
