@@ -44,14 +44,17 @@ test("the response says why there is no diff", async () => {
 });
 
 longTest("a huge diff is abandoned, and other work runs meanwhile", async () => {
-  const textOf = (word: string): string =>
-    Array.from({ length: 10_000 }, (_, n) => `${word} ${n}\n`).join("");
-  const get = methodWith([textOf("old")], [textOf("new")]);
+  // Both have the same lines, because the library discards the others without a search.
+  const lines = Array.from({ length: 10_000 }, (_, n) => `server ${n}\n`);
+  const get = methodWith([lines.join("")], [lines.toReversed().join("")]);
   await import("diff");
   let turns = 0;
-  const timer = setInterval(() => turns++, 0);
+  let next = setImmediate(function count() {
+    turns++;
+    next = setImmediate(count);
+  });
 
-  const { comparison } = await get().finally(() => clearInterval(timer));
+  const { comparison } = await get().finally(() => clearImmediate(next));
 
   assert.equal(comparison, "tooLarge");
   assert.ok(turns > 100, `${turns} turns of the event loop`);
