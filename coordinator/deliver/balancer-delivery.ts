@@ -409,7 +409,8 @@ function withHealth(status: ProxySyncStatus, nowMs: number): ProxySyncStatus {
   const sinceMs = status.health?.silentSinceMs ?? null;
   if (sinceMs === null || status.state === "unreachable") return status;
   const lagMs = Math.max(status.lagMs, nowMs - sinceMs);
-  return { ...status, state: "behind", lagMs, error: status.error || "The proxy is not responding" };
+  const error = `The proxy is not responding${status.error && `. Last update: ${status.error}`}`;
+  return { ...status, state: "behind", lagMs, error };
 }
 
 /** The error without the parts that vary between attempts: the generation and HAProxy's process IDs. */

@@ -156,6 +156,9 @@ void describe("proxy problems", { concurrency: true }, () => {
 
     process.kill(-haproxy.pid, "SIGSTOP");
     assert.match((await problemAppears(tier, /The proxy is not responding/)).hint, /restart it if it hangs/);
+    // The error of an update must not hide the hang.
+    await tier.duckctl("balancers", "reload", "edge", "--no-wait");
+    assert.match((await problemAppears(tier, /m\.sock/)).message, /The proxy is not responding/);
     await haproxy.stop();
     const restarted = await start(tier);
     atEnd(t, () => restarted.stop());
