@@ -1,5 +1,5 @@
 import type { ComponentChildren } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
 import { CliCommand } from "../components/cli-command.js";
 import { apiErrorText, apiSend } from "../live/api.js";
@@ -25,7 +25,7 @@ export function Confirm({ title, verb, command, run, isDangerous, isBlocked, chi
   const [problem, setProblem] = useState("");
   const [isRunning, setRunning] = useState(false);
   const isShown = useRef(true);
-  useEffect(() => () => void (isShown.current = false), []);
+  useLayoutEffect(() => () => void (isShown.current = false), []);
   const submit = async (): Promise<void> => {
     setRunning(true);
     setProblem("");
@@ -125,7 +125,7 @@ export function useDryRun<Plan>(
   on: readonly unknown[] = [],
 ): DryRun<Plan> {
   const [result, setResult] = useState<DryRun<Plan>>({});
-  useEffect(() => {
+  useLayoutEffect(() => {
     let isCurrent = true;
     setResult({});
     if (body !== null)
