@@ -69,3 +69,11 @@ test("a runaway template is aborted", () => {
 
   assert.equal(render(loop).kind, "refused");
 });
+
+test("templates select the same servers as in earlier releases", () => {
+  const ports = (loop: string): string => textOf(`{% for node in ${loop} %}{{ node.port }} {% endfor %}`);
+
+  assert.equal(ports("cluster.nodes limit: -1"), "80 80 ");
+  assert.equal(ports("cluster.nodes offset: -1"), "81 ");
+  assert.equal(textOf("{{ cluster.nodes | uniq: 'port' | map: 'port' | join }}"), "80 80 81");
+});
