@@ -262,6 +262,28 @@ test("a replica that lacks writes from before the leader's first sample is of un
   assert.equal(after(30_000, 699), "begin b:1");
 });
 
+test("the pings of an idle primary are not taken for missing writes", () => {
+  const PING = "*1\r\n$4\r\nping\r\n".length;
+  const lastSeen = { atMs: 0, offset: 1_000, settledOffset: 1_000 };
+  const after = (lostMs, status, evidence) =>
+    planned([exited(lostMs), fenced("b:1", { ...status, uptimeMs: 600_000 })], {
+      evidence: someEvidence(evidence),
+    });
+
+  for (const offset of [1_000 - PING, 1_000 - 3 * PING]) {
+    assert.equal(after(10_000, { offset }, { lastSeen: { ...lastSeen, firstOffset: 1_000 } }), "begin b:1");
+    assert.equal(
+      after(30_000, fromRdb(offset), { lastSeen: { ...lastSeen, requiredOffset: 1_000 } }),
+      "begin b:1",
+    );
+    assert.equal(after(30_000, fromRdb(offset), { lastSeen: undefined, overdueOffset: 1_000 }), "begin b:1");
+  }
+  assert.match(
+    after(600_000, fromRdb(970), { lastSeen: undefined, overdueOffset: 1_000 }),
+    /no replica is eligible/,
+  );
+});
+
 test("a leader that saw the primary for a moment takes a replica for too old only if it was behind", () => {
   const lastSeen = { atMs: 0, offset: 1_000, settledOffset: 0, firstOffset: 1_000 };
   const after = (lostMs, behindSinceMs) =>
@@ -287,6 +309,9 @@ test("progress does not excuse a replica that was seen to be slow, or whose link
   assert.equal(after({}, { linkDownMs: 600_000 }), "begin b:1");
   assert.match(after({ isSlow: true }, { linkDownMs: 600_000 }), /no replica is eligible/);
   assert.match(after({}, { linkDownMs: 700_000 }), /no replica is eligible/);
+  // A restart forgets the link, which proves nothing.
+  assert.equal(after({}, { ...fromRdb(900), uptimeMs: 60_000 }), "begin b:1");
+  assert.match(after({}, { ...fromRdb(400), uptimeMs: 60_000 }), /no replica is eligible/);
 });
 
 test("the wait after a power cut counts from the first return, not from a server that stayed up or a later restart", () => {

@@ -4,6 +4,7 @@ import { formatDuration } from "../../../../common/text/duration.js";
 import { NO_BACKLOG_ID, isFlushed } from "../../safety/history.js";
 import { hasLoadedAof } from "../../../../common/redis/status.js";
 import type { ServerStatus } from "../../../../common/redis/status.js";
+import { provesWrites } from "../datasets/data-loss.js";
 import { hasCurrentId, positionOf } from "../datasets/lineage.js";
 import { hasRestarted } from "./primary-health.js";
 import { offsetSeenAfter } from "../watches/sightings.js";
@@ -64,8 +65,22 @@ function unobservedShortfall(
 ): Shortfall | null {
   if (wasUnwatched(view, server.addr) && !server.status.isLinkUp)
     return unknown("was not watched when the primary was last seen");
-  const lacksFirstSample = (position ?? Infinity) < (view.evidence?.lastSeen?.firstOffset ?? 0);
-  return lacksFirstSample && isKnownBehind(view, server) ? unknown("lacks writes of unknown age") : null;
+  return lacksWrites(position, undatedOffset(view, server.addr)) && isKnownBehind(view, server)
+    ? unknown("lacks writes of unknown age")
+    : null;
+}
+
+/** The writes up to this offset precede what a leader has sampled, so a replica may have lacked them for longer than `max_lag`. */
+function undatedOffset(view: ClusterView, addr: string): number {
+  const { lastSeen, replicas, history } = view.evidence ?? {};
+  if (lastSeen !== undefined) return lastSeen.firstOffset ?? 0;
+  const behindMs = (lastWriteWallMs(view) ?? 0) - (replicas?.[addr]?.behindSinceMs ?? Infinity);
+  return behindMs > view.policy.maxLagMs ? (history?.[1]?.endOffset ?? 0) : 0;
+}
+
+/** An offset also counts the pings of an idle primary. False if the position is unknown. */
+function lacksWrites(position: number | null, offset: number): boolean {
+  return position !== null && position < offset && provesWrites(offset - position);
 }
 
 /** If a leader saw the primary's end, `lastSeen` is the better measure, because it allows for stalls. */
@@ -73,12 +88,12 @@ function isProvenTooOld(view: ClusterView, { addr, status, position }: Holder): 
   const { outdated, overdueOffset = 0, lastSeen } = view.evidence ?? {};
   if (outdated?.includes(addr) === true) return true;
   if (position === null) return isEmptied(view, status);
-  return lastSeen === undefined && hasCurrentId(view, status) && position < overdueOffset;
+  return lastSeen === undefined && hasCurrentId(view, status) && lacksWrites(position, overdueOffset);
 }
 
 /**
  * The leader also excludes a replica that it cannot see, or that is away from an idle primary. Such a replica has every
- * write that is known to be overdue. If no leader saw the end, its link must have lasted too.
+ * write that is known to be overdue. If no leader saw the end, its link must not show a long absence.
  */
 function mayBeRecent(view: ClusterView, { addr, status, position }: Holder): boolean {
   const { overdueOffset, lastSeen, replicas } = view.evidence ?? {};
@@ -87,8 +102,9 @@ function mayBeRecent(view: ClusterView, { addr, status, position }: Holder): boo
   const firstOffset = Math.min(lastSeen?.firstOffset ?? 0, lastSeen?.settledOffset ?? 0);
   const offset = Math.max(overdueOffset, lastSeen?.requiredOffset ?? firstOffset);
   return (
-    isAtLeast(position, offset) &&
-    (lastSeen !== undefined || (status.linkDownMs !== null && wasConnected(view, status)))
+    position !== null &&
+    !lacksWrites(position, offset) &&
+    (lastSeen !== undefined || wasConnected(view, status))
   );
 }
 
@@ -149,7 +165,7 @@ function snapshotShortfall(view: ClusterView, status: ServerStatus, position: nu
   const required = sampledPosition(view, status);
   if (isEmptied(view, status) && !isAtLeast(position, required))
     return known("restarted from an empty snapshot");
-  return position < (required ?? 0)
+  return lacksWrites(position, required ?? 0)
     ? known(
         `restarted from a snapshot that lacks more than ${formatDuration(view.policy.maxLagMs)} of writes (max_lag)`,
       )
