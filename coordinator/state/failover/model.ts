@@ -19,7 +19,7 @@ export type FailoverRecord = {
   readonly by: string;
   readonly beganAtMs: number;
   readonly end: FailoverEnd | null;
-  /** The old primary was busy, hung or unable to save, which the same workload may do to the new one. */
+  /** The old primary was unable to save, which the same workload may do to the new one. Older leaders also set it for a busy or hung one. */
   readonly isForStall?: true;
   /** `to` was chosen only because it had the newest data, and hands over as soon as another server has them too. */
   readonly isInterim?: true;

@@ -32,7 +32,7 @@ export function recordElsewhere(
   return newest && primaryRecord(state, newest.cluster);
 }
 
-/** The earliest time for the next automatic failover for a stall, Unix milliseconds. The same workload would stall the next primary too. */
+/** The earliest time for the next switchover from a primary that cannot save, Unix milliseconds. The next primary may not be able to either. */
 export function cooldownUntilMs(records: readonly FailoverRecord[]): number {
   const end = records.findLast((record) => record.isForStall === true && record.end?.isDone === true)?.end;
   return end == null ? 0 : end.atMs + TIMING.calmMs;

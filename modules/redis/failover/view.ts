@@ -42,7 +42,7 @@ export type ClusterView = {
   readonly inProgress: FailoverRecord | undefined;
   /** The committed evidence, updated with this leader's observations. Lease terms are valid only in `record`. */
   readonly evidence: ReplicationEvidence | undefined;
-  /** The earliest time for the next automatic failover for a stall, Unix milliseconds. */
+  /** The earliest time for the next switchover from a primary that cannot save, Unix milliseconds. */
   readonly cooldownUntilMs: number;
   /** Since when this leader has granted no lease in the cluster. Null if it grants leases. */
   readonly withheldSinceMs: number | null;

@@ -246,6 +246,9 @@ const REGRESSIONS = {
   "the last replica of a primary behind a blocked port is removed": "3910567",
   "the best server restarts again during the wait for data": "3821673",
   "status is asked when a script ends on a primary behind a blocked port": "3971485",
+  "a replica has been partitioned under three leaders when the primary is lost": "4002677 --wait-replicas 1",
+  "a partitioned replica of an idle primary lacks one ping": "4002260 --wait-replicas 1",
+  "the disks of two primaries stall within a minute": "4000943",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))

@@ -13,7 +13,7 @@ import { startRedis } from "../redis-server.js";
 import type { RedisServer, RedisServerOptions } from "../redis-server.js";
 import { until } from "../until.js";
 
-/** Allows for the one-minute cooldown after a spurious failover on a busy machine. */
+/** Allows for a spurious failover on a busy machine. */
 const FAILOVER_TIMEOUT_MS = 120_000;
 
 export type SentinelStage = {

@@ -23,9 +23,7 @@ import { waitForOperator } from "../reports/problems.js";
 import { nextRoleChangeMs } from "../role-changes.js";
 import { rankCandidates, successorOf } from "./succession.js";
 import { isLive, wait } from "../view.js";
-import type { ClusterView, FailoverAction, LiveServer, PrimaryChoice, ServerView } from "../view.js";
-
-type Cause = Pick<PrimaryChoice, "reason" | "isForStall">;
+import type { ClusterView, FailoverAction, LiveServer, ServerView } from "../view.js";
 
 export function planRecovery(view: ClusterView, primary: ServerView): FailoverAction {
   if (isHeldByOperator(view, primary) && primary.status?.isLoading !== false) return wait("notManaged");
@@ -33,11 +31,10 @@ export function planRecovery(view: ClusterView, primary: ServerView): FailoverAc
   const promoted = view.servers
     .filter(isLive)
     .find((server) => server !== primary && !server.status.isLoading && wasPromotedByUs(view, server));
-  if (promoted !== undefined) return planAutoPromotion(view, promoted, { reason: "" });
+  if (promoted !== undefined) return planAutoPromotion(view, promoted, "");
   if (!isLive(primary)) return planForSilentPrimary(view, primary);
   const { addr, status } = primary;
-  if (status.isLoading)
-    return planSuccession(view, primary, { reason: `${addr} restarted and is loading its data` });
+  if (status.isLoading) return planSuccession(view, primary, `${addr} restarted and is loading its data`);
   const event = hasRestarted(view, status)
     ? "restarted"
     : status.role === "fenced"
@@ -46,7 +43,7 @@ export function planRecovery(view: ClusterView, primary: ServerView): FailoverAc
   const action =
     event === "is fenced" && doubtAbout(view, addr) === null
       ? planResume(view, primary)
-      : planSuccession(view, primary, { reason: `${addr} ${event}` });
+      : planSuccession(view, primary, `${addr} ${event}`);
   // Until the decision is made, replicas must not copy what a restarted primary has loaded.
   const isUndecided = action.kind === "wait" || action.kind === "probeAgain";
   return isUndecided && status.role === "primary" && primary.attempts.retryAtMs <= view.nowMs
@@ -66,27 +63,20 @@ export function planAfterRemoval(view: ClusterView, reason: string): FailoverAct
   const wasPromoted =
     server.abortedId !== undefined && hasUnrecordedPromotion(evidence?.history ?? [], server.status);
   return evidence?.isClosed === true || inProgress?.to === server.addr || wasPromoted
-    ? planAutoPromotion(view, server, { reason })
+    ? planAutoPromotion(view, server, reason)
     : waitForOperator(view, reason);
 }
 
 function planForSilentPrimary(view: ClusterView, primary: ServerView): FailoverAction {
-  const { cooldownUntilMs, wallMs, inProgress } = view;
+  const { inProgress } = view;
   const diagnosis = diagnose(view, primary);
   if (diagnosis.kind === "uncertain")
     return inProgress !== undefined && inProgress.to !== primary.addr
-      ? planSuccession(view, primary, { reason: "" })
+      ? planSuccession(view, primary, "")
       : (planRivalFence(view) ??
           planReattach(view, primary) ??
           wait("primaryMayRespond", null, diagnosis.untilMs));
-  const { kind: _kind, ...cause } = diagnosis;
-  const until = formatUtcTime(cooldownUntilMs, wallMs);
-  return cause.isForStall === true && inProgress === undefined && wallMs < cooldownUntilMs
-    ? waitForOperator(
-        view,
-        `${cause.reason}. The previous primary stalled too, so failover waits until ${until}`,
-      )
-    : planSuccession(view, primary, cause);
+  return planSuccession(view, primary, diagnosis.reason);
 }
 
 /** The silent primary may be accepting writes, so no other server may, such as a former primary that has just woken. */
@@ -120,45 +110,40 @@ function planResume(view: ClusterView, primary: LiveServer): FailoverAction {
     .filter((each) => holdsAllOf(each.status, status))
     .find((each) => each.addr === view.inProgress?.to || (isRefenced && !isAgentLate(view, each)));
   if (twin !== undefined)
-    return planAutoPromotion(view, twin, {
-      reason: `${addr} is fenced, and its agent cannot reach the leader`,
-    });
+    return planAutoPromotion(view, twin, `${addr} is fenced, and its agent cannot reach the leader`);
   const untilMs = Math.max(nextRoleChangeMs(view, primary), agentExpectedUntilMs(primary));
   return view.nowMs < untilMs && view.inProgress === undefined
     ? wait(view.nowMs < agentExpectedUntilMs(primary) ? "awaitingAgent" : "backingOff", null, untilMs)
-    : planAutoPromotion(view, primary, {
-        reason: `${addr} was fenced, and no other node has accepted writes`,
-      });
+    : planAutoPromotion(view, primary, `${addr} was fenced, and no other node has accepted writes`);
 }
 
 /** The newest data wins, after a wait for missing servers that may bring newer data. */
-function planSuccession(view: ClusterView, primary: ServerView, cause: Cause): FailoverAction {
+function planSuccession(view: ClusterView, primary: ServerView, reason: string): FailoverAction {
   const { nowMs, wallMs } = view;
-  const noReplica = `${cause.reason}, and no replica is eligible for automatic failover`;
+  const noReplica = `${reason}, and no replica is eligible for automatic failover`;
   if (view.servers.some((server) => isAwaited(view, primary, server))) return { kind: "probeAgain" };
   const successor = successorOf(view);
   if (successor === undefined) return waitForOperator(view, noReplica);
   const { server: best, shortfall } = successor;
   const doubt = doubtAbout(view, best.addr);
-  if (doubt !== null) return planProof(view, best, doubt, cause.reason);
+  if (doubt !== null) return planProof(view, best, doubt, reason);
   const dataWait = dataWaitFor(view, primary, successor);
-  if (dataWait === null)
-    return planAutoPromotion(view, best, { ...cause, reason: cause.reason + comparisonOf(primary, best) });
+  if (dataWait === null) return planAutoPromotion(view, best, reason + comparisonOf(primary, best));
   const { untilMs } = dataWait;
   const holders = andList(dataWait.missing.map(({ addr }) => addr));
   if (nowMs >= untilMs) {
     const risk = `${best.addr} ${shortfall?.text ?? "may lack the last writes"}`;
-    const reason = `${cause.reason}. ${risk}. Newer writes may remain on ${holders}. A server that returns with them is backed up`;
-    return planAutoPromotion(view, best, { ...cause, reason });
+    const loss = `${risk}. Newer writes may remain on ${holders}. A server that returns with them is backed up`;
+    return planAutoPromotion(view, best, `${reason}. ${loss}`);
   }
   const isPrimaryMissing = dataWait.missing.includes(primary);
   if (untilMs === Infinity)
     return waitForOperator(
       view,
-      isPrimaryMissing ? noReplica : `${cause.reason} and may have lost data that ${holders} still holds`,
+      isPrimaryMissing ? noReplica : `${reason} and may have lost data that ${holders} still holds`,
     );
   const until = formatUtcTime(wallMs + untilMs - nowMs, wallMs);
-  const situation = `${cause.reason}. ${best.addr} ${shortfall?.isKnown === true ? "lacks" : "may lack"} writes, so failover waits for ${isPrimaryMissing ? "the primary" : holders} until ${until}, and then promotes ${best.addr}`;
+  const situation = `${reason}. ${best.addr} ${shortfall?.isKnown === true ? "lacks" : "may lack"} writes, so failover waits for ${isPrimaryMissing ? "the primary" : holders} until ${until}, and then promotes ${best.addr}`;
   return { ...waitForOperator(view, situation), untilMs };
 }
 
@@ -170,7 +155,7 @@ function comparisonOf(primary: ServerView, best: LiveServer): string {
     : `, and may hold less data than ${best.addr}`;
 }
 
-function planAutoPromotion(view: ClusterView, server: LiveServer, cause: Cause): FailoverAction {
+function planAutoPromotion(view: ClusterView, server: LiveServer, reason: string): FailoverAction {
   const { problem, retryAtMs } = server.attempts;
   const isInterim =
     server === view.primary ? view.record?.isInterim === true : candidateOf(view, server).isUnwanted;
@@ -179,7 +164,7 @@ function planAutoPromotion(view: ClusterView, server: LiveServer, cause: Cause):
     : planPromotion(view, {
         addr: server.addr,
         by: BY_AUTO_FAILOVER,
-        ...cause,
+        reason,
         ...(isInterim && { isInterim, ...(server.status.priority === 0 && { hasPriorityZero: true }) }),
       });
 }

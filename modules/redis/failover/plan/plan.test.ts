@@ -403,15 +403,12 @@ test("automatic failover respects the mode, an operator's override and a rejecte
   assert.equal(planned([exited(), rejected, aServer("c:1", {})]), "begin c:1");
 });
 
-test("the cooldown delays a failover for a stall, but not for an exit, a lost host or a fence", () => {
+test("the cooldown delays no failover for a stall, an exit, a lost host or a fence", () => {
   const during = (primary: ServerView) =>
     planned([primary, aServer("b:1", {})], { cooldownUntilMs: NOW_MS + 1 });
   const liveness = { activity: "stuck", silentMs: 10_000, isProcessVisible: true } as const;
 
-  assert.match(
-    during(aServer("a:1", null, { agent: anAgent({ liveness }) })),
-    /stalled too, so failover waits/,
-  );
+  assert.match(during(aServer("a:1", null, { agent: anAgent({ liveness }) })), /^expireLeases/);
   assert.equal(during(exited()), "begin b:1");
   assert.match(during(aServer("a:1", null, { agent: anAgent({ reportedMs: 0 }) })), /^expireLeases/);
   assert.equal(during(fenced("a:1", {})), "begin a:1");

@@ -28,7 +28,7 @@ export function hasRestarted(
 }
 
 export type Diagnosis =
-  | { readonly kind: "failed"; readonly reason: string; readonly isForStall?: true }
+  | { readonly kind: "failed"; readonly reason: string }
   | { readonly kind: "uncertain"; readonly untilMs?: number };
 
 /** Decides whether a primary that does not respond to the leader has failed. */
@@ -44,10 +44,6 @@ export function diagnose(view: ClusterView, primary: ServerView): Diagnosis {
     nowMs - sinceMs >= timeoutMs
       ? { kind: "failed", reason: `${addr} ${symptom} for ${formatDuration(timeoutMs)}` }
       : { kind: "uncertain", untilMs: sinceMs + timeoutMs };
-  const stalledAfter = (timeoutMs: number, sinceMs: number, symptom: string): Diagnosis => {
-    const diagnosis = failedAfter(timeoutMs, sinceMs, symptom);
-    return diagnosis.kind === "failed" ? { ...diagnosis, isForStall: true } : diagnosis;
-  };
   const { isolation } = primary;
   if (isolation !== undefined && isolation.untilMs - isolation.sinceMs >= policy.downAfterMs)
     return failedAfter(policy.downAfterMs, isolation.sinceMs, isolation.symptom);
@@ -56,7 +52,7 @@ export function diagnose(view: ClusterView, primary: ServerView): Diagnosis {
   const isOwnReply = agent === null || hasFreshReport(view, primary);
   // It may have become busy as late as at its next check.
   if (failure?.kind === "busy")
-    return stalledAfter(policy.busyTimeoutMs, respondedMs + TIMING.pollMs, "was busy");
+    return failedAfter(policy.busyTimeoutMs, respondedMs + TIMING.pollMs, "was busy");
   if (failure?.kind === "rejected" && isOwnReply) return { kind: "uncertain" };
   // Agents need time to reconnect to a coordinator that has just started.
   if (agent?.reportedMs === Number.NEGATIVE_INFINITY) {
@@ -72,13 +68,13 @@ export function diagnose(view: ClusterView, primary: ServerView): Diagnosis {
         ? { kind: "uncertain", untilMs: agent.reportedMs + TIMING.freshMs }
         : failedAfter(policy.downAfterMs, primary.probedMs, "rejects writes, and was unreachable");
     case "busy":
-      return stalledAfter(policy.busyTimeoutMs, respondedMs + TIMING.pollMs, "was busy");
+      return failedAfter(policy.busyTimeoutMs, respondedMs + TIMING.pollMs, "was busy");
     case "unknown":
-      return stalledAfter(policy.busyTimeoutMs, respondedMs, "did not respond");
+      return failedAfter(policy.busyTimeoutMs, respondedMs, "did not respond");
     case "stopped":
       return failedAfter(policy.downAfterMs, respondedMs, "was stopped");
     case "stuck":
-      return stalledAfter(policy.downAfterMs, respondedMs, "was hung");
+      return failedAfter(policy.downAfterMs, respondedMs, "was hung");
     case "gone":
       return failedAfter(policy.downAfterMs, respondedMs, "refused connections");
   }

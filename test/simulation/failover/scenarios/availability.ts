@@ -93,23 +93,19 @@ quickScenario(
   },
 );
 
-scenario(
-  "the cooldown after a stall delays the failover for another stall, but not for an exit",
-  async () => {
-    const { world, servers } = await start();
-    const end = stallRedis(servers[0]);
-    await runUntilReplaced(world, servers[0], 6_000);
-    end();
-    await runUntilHealthy(world, "after the stall");
-    await world.run(2_000);
-    const second = world.committedPrimary as SimulatedRedis;
+scenario("a primary that stalls soon after its predecessor is replaced as quickly", async () => {
+  const { world, servers } = await start();
+  const end = stallRedis(servers[0]);
+  await runUntilReplaced(world, servers[0], 6_000);
+  end();
+  await runUntilHealthy(world, "after the stall");
+  await world.run(2_000);
+  const second = world.committedPrimary as SimulatedRedis;
 
-    await runHarmless(world, [10_000, () => stallRedis(second)]);
-    second.crash();
+  stallRedis(second);
 
-    await runUntilReplaced(world, second, 500);
-  },
-);
+  await runUntilReplaced(world, second, 6_000);
+});
 
 scenario("a vanished primary is presumed dead even if all coordinators restart during the wait", async () => {
   const { world, servers } = await start();

@@ -84,28 +84,6 @@ scenario("hint: a vanished primary is given up before it is presumed dead", asyn
   await assertRecovers(world);
 });
 
-for (const isReplaced of [false, true])
-  scenario(
-    `hint: a second primary stalls, and ${isReplaced ? "is replaced" : "responds again"}`,
-    async () => {
-      const { world, servers, first } = await start();
-      const wakeFirst = stallRedis(servers[0]);
-      await runUntil(world, 100, () => world.committedPrimary !== servers[0]);
-      wakeFirst();
-      await assertRecovers(world);
-      await world.run(3_000);
-      const wake = stallRedis(world.committedPrimary as SimulatedRedis);
-      const hint = await hintOf(world, /stalled too/);
-      assert.match(hint, /^Restore the connection to .*, or wait for a response/);
-
-      if (isReplaced) await promoteAsTold(world, hint, servers[0]);
-      wake();
-
-      await assertRecovers(world);
-      assertHasWrite(first, servers);
-    },
-  );
-
 for (const isRestarted of [true, false])
   scenario(
     `hint: no replica has the last writes, and the primary is ${isRestarted ? "restarted" : "given up"}`,
