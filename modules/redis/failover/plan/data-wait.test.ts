@@ -284,6 +284,17 @@ test("the pings of an idle primary are not taken for missing writes", () => {
   );
 });
 
+test("a replica that was recorded as outdated is not excused by a first missed write as small as pings", () => {
+  const { evidence } = recorded({ behindSinceMs: 1, exclusion: "disconnected" });
+  const changes = { evidence: { ...evidence, lastSeen: undefined, overdueOffset: 1_042, outdated: ["b:1"] } };
+
+  for (const status of [fromRdb(1_000), { offset: 1_000, linkDownMs: 600_000 }])
+    assert.match(
+      planned([exited(600_000), fenced("b:1", { ...status, uptimeMs: 900_000 })], changes),
+      /no replica is eligible/,
+    );
+});
+
 test("a leader that saw the primary for a moment takes a replica for too old only if it was behind", () => {
   const lastSeen = { atMs: 0, offset: 1_000, settledOffset: 0, firstOffset: 1_000 };
   const after = (lostMs, behindSinceMs) =>

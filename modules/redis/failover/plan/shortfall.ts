@@ -96,16 +96,15 @@ function isProvenTooOld(view: ClusterView, { addr, status, position }: Holder): 
  * write that is known to be overdue. If no leader saw the end, its link must not show a long absence.
  */
 function mayBeRecent(view: ClusterView, { addr, status, position }: Holder): boolean {
-  const { overdueOffset, lastSeen, replicas } = view.evidence ?? {};
+  const { overdueOffset, lastSeen, replicas, outdated } = view.evidence ?? {};
   if (overdueOffset === undefined || replicas?.[addr]?.isSlow === true || !hasCurrentId(view, status))
     return false;
   const firstOffset = Math.min(lastSeen?.firstOffset ?? 0, lastSeen?.settledOffset ?? 0);
   const offset = Math.max(overdueOffset, lastSeen?.requiredOffset ?? firstOffset);
-  return (
-    position !== null &&
-    !lacksWrites(position, offset) &&
-    (lastSeen !== undefined || wasConnected(view, status))
-  );
+  // The offset is not committed again once a replica is outdated, so even a small gap may stand for any number of writes.
+  const isBehind =
+    outdated?.includes(addr) === true ? !isAtLeast(position, offset) : lacksWrites(position, offset);
+  return position !== null && !isBehind && (lastSeen !== undefined || wasConnected(view, status));
 }
 
 function recordedShortfall(view: ClusterView, { addr, status, position }: Holder): Shortfall | null {
