@@ -14,9 +14,7 @@ import { createTlsTier } from "../support/tls.js";
 import { until } from "../support/until.js";
 
 const GUIDE = "docs/how-to/failover-readiness.md";
-/**
- * If the first primary's agent stalled, that primary has already been replaced, and the next failover waits a minute.
- */
+/** Allows for an earlier failover, if the first primary's agent stalled. */
 const WAIT_MS = 120_000;
 
 test("over IPv6 and TLS with a restricted user, a primary is chosen, replaced and demoted", async (t) => {

@@ -10,7 +10,7 @@ import { UpgradeMonitor, queryDuckctl } from "./monitor.js";
 import { THIS_CHECKOUT } from "./old-checkout.js";
 import { createOperatorState, readOperatorState } from "./operator-state.js";
 
-/** One for each injected failure: after an automatic failover, the next one in the same cluster waits for a minute. */
+/** One for each injected failure: older releases wait for a minute between automatic failovers of one cluster. */
 const REDIS_CLUSTERS = ["redis1", "redis2", "redis3", "redis4"];
 
 export async function rollingUpgrade(context: Pick<TestContext, "after">, old: string): Promise<void> {

@@ -19,7 +19,7 @@ function record(to: string, agoMs: number, isDone = true): PrimaryRecord {
   return { id: "7", cluster: "cache", from: null, to, by: BY_AUTO_FAILOVER, beganAtMs: 0, end };
 }
 
-test("only a completed failover for a stall starts the cooldown, which does not grow", () => {
+test("only a completed change of a primary that could not save starts the cooldown, which does not grow", () => {
   const stall = (agoMs: number, isDone = true) => ({
     ...record("a", agoMs, isDone),
     isForStall: true as const,
