@@ -249,6 +249,7 @@ const REGRESSIONS = {
   "a replica has been partitioned under three leaders when the primary is lost": "4002677 --wait-replicas 1",
   "a partitioned replica of an idle primary lacks one ping": "4002260 --wait-replicas 1",
   "the disks of two primaries stall within a minute": "4000943",
+  "an operator promotes a replica while the port of the leader's own primary is blocked": "4201499",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))

@@ -91,7 +91,8 @@ function planRivalFence({ servers, nowMs }: ClusterView): FailoverAction | null 
 /** Returns a replica that was detached as a precaution to a primary that only the leader cannot reach. */
 function planReattach(view: ClusterView, primary: ServerView): FailoverAction | null {
   const { nowMs } = view;
-  if (view.withheldSinceMs !== null || mayBeSlow(view, primary) || !isSeenServing(view, primary)) return null;
+  if (view.withheldSinceMs !== null || primary.isolation !== undefined) return null;
+  if (mayBeSlow(view, primary) || !isSeenServing(view, primary)) return null;
   const detached = view.servers
     .filter(isLive)
     .filter(({ status }) => status.role === "fenced" && hasCurrentId(view, status))

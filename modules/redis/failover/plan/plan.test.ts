@@ -414,6 +414,24 @@ test("the cooldown delays no failover for a stall, an exit, a lost host or a fen
   assert.equal(during(fenced("a:1", {})), "begin a:1");
 });
 
+test("an operator's request does not wait for a primary that only the leader on its own host reaches", () => {
+  const isolation = { sinceMs: NOW_MS - 6_000, untilMs: NOW_MS, symptom: "was isolated" };
+  const primary = aServer("a:1", null, {
+    isolation,
+    probedMs: NOW_MS,
+    respondedMs: NOW_MS,
+    agent: anAgent(),
+  });
+  const after = (request) => planned([primary, aServer("b:1", {})], { request });
+
+  assert.match(after({ kind: "promote", addr: "b:1", isForced: false }), /^expireLeases .*revoke=a:1/);
+  assert.match(after({ kind: "promote", addr: "a:1", isForced: false }), /^refuse: a:1 does not respond/);
+  assert.match(
+    after({ kind: "switchOverFrom", addr: "a:1", requestedMs: NOW_MS }),
+    /^refuse: a:1 does not respond/,
+  );
+});
+
 const lostHost = aServer("a:1", null, { agent: anAgent({ runId: "run", reportedMs: NOW_MS - 10_000 }) });
 
 test("a lost host is replaced one lease after its agent last queried the detached replica", () => {

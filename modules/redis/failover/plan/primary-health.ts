@@ -133,8 +133,9 @@ export function isSeenServing(view: ClusterView, primary: ServerView): boolean {
   });
 }
 
-/** Whether the server has been silent for so short a time that it may only be slow. */
-export function mayBeSlow({ nowMs }: ClusterView, { failure, probedMs }: ServerView): boolean {
+/** Whether the server has been silent for so short a time that it may only be slow. An isolated one may keep responding to the leader. */
+export function mayBeSlow({ nowMs }: ClusterView, { failure, probedMs, isolation }: ServerView): boolean {
+  if (isolation !== undefined) return false;
   return (
     (failure?.kind === "silent" || failure?.kind === "unidentified") && nowMs - probedMs < TIMING.commandMs
   );
