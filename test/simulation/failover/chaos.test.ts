@@ -250,6 +250,7 @@ const REGRESSIONS = {
   "a partitioned replica of an idle primary lacks one ping": "4002260 --wait-replicas 1",
   "the disks of two primaries stall within a minute": "4000943",
   "an operator promotes a replica while the port of the leader's own primary is blocked": "4201499",
+  "the leader changes as the primary's port is blocked": "4101000",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))

@@ -73,7 +73,8 @@ function unobservedShortfall(
 /** The writes up to this offset precede what a leader has sampled, so a replica may have lacked them for longer than `max_lag`. */
 function undatedOffset(view: ClusterView, addr: string): number {
   const { lastSeen, replicas, history } = view.evidence ?? {};
-  if (lastSeen !== undefined) return lastSeen.firstOffset ?? 0;
+  // The first sample of an isolated primary may include writes that no replica could receive.
+  if (lastSeen !== undefined) return view.primary?.isolation === undefined ? (lastSeen.firstOffset ?? 0) : 0;
   const behindMs = (lastWriteWallMs(view) ?? 0) - (replicas?.[addr]?.behindSinceMs ?? Infinity);
   return behindMs > view.policy.maxLagMs ? (history?.[1]?.endOffset ?? 0) : 0;
 }
