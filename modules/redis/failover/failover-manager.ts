@@ -89,7 +89,7 @@ export class FailoverManager {
     const { state } = this.#options.replica;
     const before = primaryRecord(state, cluster)?.id;
     const view = await this.#managedReconciler(cluster)
-      .submit({ kind: "promote", addr, isForced }, caller)
+      .submit({ kind: "promote", addr, isForced, requestedMs: this.#options.clock.monotonicMs() }, caller)
       .catch(cannotPromote(addr));
     const record = [...state.failovers.values()].findLast(
       (each) => each.cluster === cluster && each.to === addr && each.end?.isDone === true,

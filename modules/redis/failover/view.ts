@@ -188,6 +188,14 @@ export type ServerAttempts = {
   } | null;
 };
 
+export type Promote = {
+  readonly kind: "promote";
+  readonly addr: string;
+  readonly isForced: boolean;
+  /** The default is now. */
+  readonly requestedMs?: number;
+};
+
 export type SwitchOverFrom = {
   readonly kind: "switchOverFrom";
   readonly addr: string;
@@ -196,10 +204,7 @@ export type SwitchOverFrom = {
   readonly alsoStopping?: readonly string[];
 };
 
-export type OperatorRequest =
-  | { readonly kind: "promote"; readonly addr: string; readonly isForced: boolean }
-  | SwitchOverFrom
-  | { readonly kind: "resync"; readonly addr: string };
+export type OperatorRequest = Promote | SwitchOverFrom | { readonly kind: "resync"; readonly addr: string };
 
 export type FailoverProblem = {
   readonly message: string;

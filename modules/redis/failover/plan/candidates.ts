@@ -9,7 +9,7 @@ import { isPromotable } from "../leases/lease-terms.js";
 import { isLive } from "../view.js";
 import type { ClusterView, LiveServer, ServerView } from "../view.js";
 import { offsetSeenAfter } from "../watches/sightings.js";
-import { isAgentLate } from "./primary-health.js";
+import { hasRestarted, isAgentLate } from "./primary-health.js";
 import {
   hasWholeAof,
   isAtLeast,
@@ -142,8 +142,8 @@ function primaryStanding(
   position: number | null,
 ): Standing {
   const { evidence } = view;
-  if (position !== null)
-    return isAtLeast(position, evidence?.lastSeen?.settledOffset) ? "current" : "unknown";
+  const hasLastWrites = !hasRestarted(view, status) || isAtLeast(position, evidence?.lastSeen?.settledOffset);
+  if (position !== null) return hasLastWrites ? "current" : "unknown";
   if (!hasWholeAof(view, status)) return "unknown";
   // An AOF survives a crash of the process whole, but not a power loss.
   const hasHostKeptRunning = evidence !== undefined && agent?.formerRunId === evidence.runId;

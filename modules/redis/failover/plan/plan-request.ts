@@ -11,7 +11,15 @@ import { planPromotion, planSwitchover } from "./plan-promotion.js";
 import { agentExpectedUntilMs, isAgentLate, isServing, mayBeSlow } from "./primary-health.js";
 import { rankCandidates } from "./succession.js";
 import { isForeignPrimary, isLive, serverAt, wait } from "../view.js";
-import type { FailoverAction, ClusterView, LiveServer, OperatorRequest, SwitchOverFrom } from "../view.js";
+import type {
+  FailoverAction,
+  ClusterView,
+  LiveServer,
+  OperatorRequest,
+  Promote,
+  ServerView,
+  SwitchOverFrom,
+} from "../view.js";
 
 /** Returns the next action for a request. `wait` means that the request needs no action. */
 export function planRequest(view: ClusterView, request: OperatorRequest): FailoverAction {
@@ -31,7 +39,7 @@ function nextStep(view: ClusterView, request: OperatorRequest): FailoverAction {
     return refuse(`${server.addr} does not respond: ${server.failure?.message}`, unreachableHint(view));
   switch (request.kind) {
     case "promote":
-      return planPromote(view, server, request.isForced);
+      return planPromote(view, server, request);
     case "switchOverFrom":
       return planSwitchOverFrom(view, server, request);
     case "resync":
@@ -39,7 +47,8 @@ function nextStep(view: ClusterView, request: OperatorRequest): FailoverAction {
   }
 }
 
-function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): FailoverAction {
+function planPromote(view: ClusterView, target: LiveServer, request: Promote): FailoverAction {
+  const { isForced, requestedMs = view.nowMs } = request;
   const { addr, status } = target;
   const choice = { addr, by: null, reason: reasonFor(view) };
   if (status.role === "other") return refuse(`${addr} is not a standalone Redis server`, "Promote a replica");
@@ -68,8 +77,9 @@ function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): 
     );
   }
   const others = view.servers.filter((server) => server !== target && !isForeignPrimary(server));
-  if (others.some((server) => mayBeSlow(view, server) && server.node.state !== "down"))
-    return { kind: "probeAgain" };
+  // The health checks lag behind the leader's probes, so they count only for a server that it has never reached.
+  const isDown = ({ node, lastRunId }: ServerView): boolean => node.state === "down" && lastRunId === "";
+  if (others.some((server) => mayBeSlow(view, server) && !isDown(server))) return { kind: "probeAgain" };
   const own = candidateOf(view, target);
   const [ahead] = rankCandidates(
     view,
@@ -85,8 +95,14 @@ function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): 
     );
   // The operator has asked for a switchover, and cannot have accepted a loss yet.
   const servedMs = Math.min(view.primary?.writableMs ?? -Infinity, view.primary?.probedMs ?? -Infinity);
-  const hasJustFailed = view.mode === "auto" && view.nowMs - servedMs < TIMING.secondMs;
-  if (hasJustFailed && own.shortfall?.isKnown === true && !isForced && view.inProgress === undefined)
+  const hasJustFailed = view.mode === "auto" && requestedMs - servedMs < TIMING.secondMs;
+  if (
+    hasJustFailed &&
+    own.shortfall !== null &&
+    target !== view.primary &&
+    !isForced &&
+    view.inProgress === undefined
+  )
     return refuse(
       `the primary has just failed, and ${addr} ${own.shortfall.text}`,
       "To accept that loss, repeat the command",

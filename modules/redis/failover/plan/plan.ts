@@ -1,7 +1,7 @@
 /** Decides the next step for one Redis cluster. Pure. Start here: the rules are in order of priority. */
 import { leavesRolesAlone } from "../../../../common/config/cluster-types.js";
 import { isAutomatic } from "../../../../common/model/redis/failover.js";
-import { candidateOf } from "./candidates.js";
+import { candidateOf, wasPromotedByUs } from "./candidates.js";
 import { planExternal } from "./external-primary.js";
 import { planAdoption, planBootstrap } from "./plan-adoption.js";
 import { planRecovery } from "./plan-recovery.js";
@@ -77,9 +77,11 @@ function planInterruptedSwitchover(view: ClusterView, from: string, to: string):
   if (old?.status === null && next?.status?.role === "replica")
     return { kind: "abort", note: `${from} does not respond` };
   // The old primary may have resumed when its write pause ended, and no client is routed to the target before the commit.
-  const isReloaded = isLive(next) && next.status.role === "fenced" && next.status.previous === null;
-  if (view.mode === "auto" && isReloaded && candidateOf(view, next).defersToPrimary)
-    return { kind: "abort", note: `${to} restarted` };
+  if (view.mode === "auto" && isLive(next) && !wasPromotedByUs(view, next)) {
+    const { isRestartedReplica, shortfall } = candidateOf(view, next);
+    if (isRestartedReplica) return { kind: "abort", note: `${to} restarted` };
+    if (shortfall !== null) return { kind: "abort", note: `${to} ${shortfall.text}` };
+  }
   return planRequest(view, { kind: "promote", addr: to, isForced: false });
 }
 
