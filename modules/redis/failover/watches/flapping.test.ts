@@ -112,3 +112,31 @@ test("a fence does not end the outage of a flapping primary that rejects writes,
   assert.equal(failedSinceMs(30_000, "fenced"), 0);
   assert.equal(failedSinceMs(60_000, "fenced"), undefined);
 });
+
+test("a primary that rejects writes after a script or a stall has no unstable link", () => {
+  const isFailedAfter = (activity) => {
+    const watch = new FlappingWatch();
+    const at = (nowMs, status) => {
+      const liveness = { activity: status === null ? activity : "responsive" };
+      const primary = aServer("a:1", status, {
+        respondedMs: 0,
+        agent: anAgent({ reportedMs: nowMs, liveness }),
+      });
+      return watch.apply(primary, {
+        servers: [aServer("b:1", { source: "a:1" })],
+        evidence: { replicas: {}, minReplicas: { count: 1, maxLagMs: 2_000 } },
+        policy: { downAfterMs: 5_000 },
+        nowMs,
+      });
+    };
+    at(7_000, null);
+    return at(7_100, { role: "primary", replicaSilencesMs: [7_000] }).isolation !== undefined;
+  };
+
+  assert.deepEqual(["busy", "unknown", "stuck", "responsive"].map(isFailedAfter), [
+    false,
+    false,
+    false,
+    true,
+  ]);
+});

@@ -60,11 +60,14 @@ export class FlappingWatch {
 /** With `min-replicas-to-write`, the outage lasts until the primary accepts writes, or has responded for `down_after`. */
 function followRejections(
   outage: Outage | undefined,
-  { status, failure, respondedMs }: ServerView,
+  { status, failure, respondedMs, agent }: ServerView,
   maxLagMs: number | undefined,
   { nowMs, downAfterMs }: Times,
 ): Outage | undefined {
   if (maxLagMs === undefined) return undefined;
+  // A script or a stall silences the server on its own host too, and says nothing about the link.
+  const isStalled = isFreshAt(nowMs, agent) && agent?.liveness?.activity !== "responsive";
+  if (isStalled && outage?.isFlapping !== true) return undefined;
   if (failure?.kind === "silent")
     return { sinceMs: respondedMs, isFlapping: false, ...outage, silentMs: nowMs };
   const isRejecting = status?.role === "primary" && status.replicaSilencesMs.every((ms) => ms > maxLagMs);
