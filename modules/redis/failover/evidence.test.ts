@@ -271,3 +271,25 @@ test("the time in which the primary was stalled does not make a replica outdated
   watch(10, () => ({ offset }));
   assert.deepEqual(state.committed.outdated, ["b:1"]);
 });
+
+test("the pings of an idle primary do not make a missing replica lag", () => {
+  const { watch } = leader();
+  const pings = { bytesPerSecond: 28 };
+  watch(10, IN_SYNC, pings);
+
+  assert.equal(
+    watch(9, () => null, pings),
+    null,
+  );
+});
+
+test("the last writes before a primary rejects all others do not become overdue", () => {
+  const { state, watch } = leader();
+  watch(10, IN_SYNC);
+  const { offset } = state;
+  watch(1, () => null);
+
+  watch(60, () => null, { bytesPerSecond: 0, goodReplicas: 0 });
+
+  assert.ok(state.committed.overdueOffset <= offset);
+});

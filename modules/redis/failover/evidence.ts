@@ -82,9 +82,11 @@ export class EvidenceTracker {
     });
     const known = Object.fromEntries(entries);
     const rejection = this.#rejection(isSameProcess ? before.rejection : undefined, observation);
-    const overdueOffset =
+    const agedOffset =
       this.#sampleAt(nowMs - policy.maxLagMs)?.writtenOffset ??
       (isSameProcess ? before.overdueOffset : undefined);
+    // Writes do not age while the primary rejects new ones.
+    const overdueOffset = agedOffset && Math.min(agedOffset, rejection?.requiredOffset ?? Infinity);
     const outdated = replicas
       .map(({ addr }) => addr)
       .filter((addr) =>
@@ -240,7 +242,7 @@ export class EvidenceTracker {
     const hasSameId = status?.replicationId === primary.replicationId;
     if (hasSameId) this.#replicaOffsets.set(addr, status.offset);
     const offset = this.#replicaOffsets.get(addr) ?? 0;
-    const oldestRequired = this.#offsetAt(nowMs - policy.maxLagMs);
+    const oldestRequired = this.#sampleAt(nowMs - policy.maxLagMs)?.writtenOffset;
     const isLagging = oldestRequired !== undefined && offset < oldestRequired;
     const behindSinceMs = known?.behindSinceMs ?? Math.round(this.#seenWallMs || wallMs);
     if (hasSameId && status.isLinkUp) {

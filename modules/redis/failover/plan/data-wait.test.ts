@@ -364,3 +364,28 @@ test("after a power cut that no leader saw, a snapshot that lacks overdue writes
   assert.equal(after(900), "begin b:1");
   assert.match(after(100), /no replica is eligible/);
 });
+
+test("the AOF of a replica that was away from an idle primary is of unknown age, unless it has missed a write", () => {
+  const after = (lostMs, status, changes = {}) =>
+    planned([exited(lostMs), fenced("b:1", { ...status, uptimeMs: lostMs })], {
+      evidence: {
+        ...recorded({ behindSinceMs: 1, exclusion: "disconnected" }).evidence,
+        overdueOffset: 1_000,
+        ...changes,
+      },
+    });
+
+  assert.match(after(29_000, FROM_AOF), /waits for the primary until/);
+  assert.equal(after(30_000, FROM_AOF), "begin b:1");
+  assert.match(after(600_000, FROM_AOF, { outdated: ["b:1"] }), /no replica is eligible/);
+  assert.match(after(600_000, EMPTY), /no replica is eligible/);
+});
+
+test("a server that is known to be too old does not block another that nothing tells apart from it", () => {
+  const servers = [exited(30_000), fenced("b:1", FROM_AOF), fenced("c:1", FROM_AOF)];
+
+  assert.equal(
+    planned(servers, { evidence: someEvidence({ replicas: {}, outdated: ["b:1"] }) }),
+    "begin c:1",
+  );
+});

@@ -56,8 +56,9 @@ export function rankCandidates(
 function fitnessOrder(view: ClusterView): (left: PrimaryCandidate, right: PrimaryCandidate) => number {
   const zone = view.primary?.agent?.zone ?? "";
   const mayPrimaryRun = view.primary !== undefined && !hasProcessExited(view, view.primary);
-  const merits = ({ server, isDoubtful, isUpToDate }: PrimaryCandidate): readonly number[] =>
+  const merits = ({ server, shortfall, isDoubtful, isUpToDate }: PrimaryCandidate): readonly number[] =>
     [
+      shortfall?.isKnown !== true,
       server.attempts.retryAtMs <= view.nowMs,
       server.addr === view.inProgress?.to,
       server === view.primary,
