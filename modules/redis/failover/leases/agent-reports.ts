@@ -66,6 +66,8 @@ export class AgentReports {
     const report = this.received(node);
     const agentId = report === undefined ? knownAgentOf(state, node) : undefined;
     if (agentId === undefined) return report;
+    const former = this.#beforeRename(agentId, node);
+    if (former !== undefined) return former;
     const hasEnded = fencingAgentOf(state, node) === undefined;
     const lostAgoMs = this.#clock.wallMs() - (state.agents.get(agentId)?.sinceMs ?? 0) + AGENT_GRACE_MS;
     return {
@@ -166,6 +168,15 @@ export class AgentReports {
   forget(agentId: string): void {
     this.#requests.delete(agentId);
     for (const [key, report] of this.#reports) if (report.agentId === agentId) this.#reports.delete(key);
+  }
+
+  /** An agent whose stream ended before its cluster was renamed cannot report under the new name. */
+  #beforeRename(agentId: string, { addr }: NodeRef): AgentReport | undefined {
+    const { nodes } = this.#replica.state;
+    return [...this.#reports].find(
+      ([key, report]) =>
+        report.agentId === agentId && report.endedMs !== null && !nodes.has(key) && key.endsWith(`/${addr}`),
+    )?.[1];
   }
 
   /** Writes after an unfenced restart do not count, because the replicas would look disconnected for the whole downtime. */

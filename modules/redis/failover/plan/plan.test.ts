@@ -414,6 +414,13 @@ test("the cooldown delays no failover for a stall, an exit, a lost host or a fen
   assert.equal(during(fenced("a:1", {})), "begin a:1");
 });
 
+test("the cooldown delays the switchover from a primary that cannot save", () => {
+  const servers = [{ ...healthy, isRejectingWrites: true }, aServer("b:1", { isLinkUp: true })];
+
+  assert.equal(planned(servers, { cooldownUntilMs: NOW_MS + 1 }), "wait");
+  assert.equal(planned(servers, { cooldownUntilMs: NOW_MS }), "switchover b:1");
+});
+
 test("an operator's request does not wait for a primary that only the leader on its own host reaches", () => {
   const isolation = { sinceMs: NOW_MS - 6_000, untilMs: NOW_MS, symptom: "was isolated" };
   const primary = aServer("a:1", null, {
@@ -1005,6 +1012,20 @@ test("a later leader replaces a primary that an earlier one saw close its connec
 
   assert.equal(after(true), "begin b:1");
   assert.match(after(undefined), /may still accept writes/);
+});
+
+test("such a primary is replaced also if its host was lost before a leader noticed that the agent had stopped", () => {
+  const primary = aServer("a:1", null, { agent: anAgent({ runId: "run", reportedMs: 0 }) });
+  const after = (isClosed, policy = {}) =>
+    planned([primary, fenced("b:1", {})], {
+      ...withTerms({ promotable: [] }),
+      evidence: someEvidence({ isClosed }),
+      policy: { ...CONFIG_DEFAULTS.failover, ...policy },
+    });
+
+  assert.equal(after(true), "begin b:1");
+  assert.match(after(undefined), /may still accept writes/);
+  assert.match(after(true, { presumeDeadAfterMs: "off" }), /may still accept writes/);
 });
 
 test("a server that keeps loading delays the first replica of a new primary only briefly", () => {

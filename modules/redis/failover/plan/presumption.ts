@@ -56,8 +56,9 @@ export function hasRestartedFenced(view: ClusterView, server: ServerView): boole
  * The stream of a working agent was reset, and the server has refused connections since, so the agent probably still fences.
  * The kernel also resets the stream of a killed agent that had unread data.
  */
-function isBehindFirewall({ agent, failure, respondedMs }: ServerView): boolean {
-  if (agent?.wasReset !== true || agent.endedMs === null || failure?.kind !== "refused") return false;
+function isBehindFirewall(server: ServerView): boolean {
+  const { agent, respondedMs } = server;
+  if (agent?.wasReset !== true || agent.endedMs === null || !isRefusing(server)) return false;
   return agent.endedMs - agent.reportedMs < TIMING.absentMs / 2 && respondedMs <= agent.endedMs;
 }
 
