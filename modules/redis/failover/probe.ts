@@ -196,7 +196,8 @@ export class Probe {
     const queriedMs = isUnqueried ? before.queriedMs : probedMs;
     const repair = repairOf(before.repair, last, status);
     this.#outline = outlineOf(status);
-    if (before.failure !== null) this.#trouble.untilMs = last?.runId === status.runId ? probedMs : -Infinity;
+    const hasRestarted = last !== null && last.runId !== status.runId;
+    if (before.failure !== null) this.#trouble.untilMs = hasRestarted ? -Infinity : probedMs;
     const { sinceMs, untilMs } = this.#trouble;
     this.#result = {
       status: repair ? { ...status, hasFailedWrites: status.failedWrites > repair.failedWrites } : status,
