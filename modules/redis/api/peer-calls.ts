@@ -41,7 +41,7 @@ export function leaseRelay({ config, peers }: CoordinatorCore): LeaseRelayOption
 }
 
 /** Longer than the other coordinator waits for a Redis server. */
-const PROBE_TIMEOUT_MS = 3_500;
+export const PROBE_TIMEOUT_MS = 3_500;
 
 export function coordinatorProber({
   config,

@@ -1,4 +1,5 @@
 /** Plays the schedules of test/chaos/ in virtual time, on the real failover and fencing code. */
+import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import { nextTurn } from "../../../common/async/next-turn.js";
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import type { ControlContext } from "../../../coordinator/api/context.js";
@@ -378,15 +379,24 @@ class SimulatedLab implements Lab {
 
   async #backUp(redis: SimulatedRedis, client: SimulatedProcess): Promise<{ readonly bytes: number }> {
     const { process } = redis;
+    const agent = this.#installation.agentOf(redis).process;
+    // The server's agent makes the backup, so a short gap between it and the leader only delays the result.
     const isReachable = (): boolean =>
-      process.isRunning && !redis.isLoading && this.#network.reachesRedis(client.host, redis.host);
+      process.isRunning &&
+      !redis.isLoading &&
+      (agent.isRunning || this.#network.reachesRedis(client.host, redis.host));
     const writes = isReachable() ? writesOf(redis) : null;
     const entries = [...redis.entries];
     await client.sleep(BACKUP_MS);
-    if (writes === null || !isReachable() || this.#has(redis, "backupFailure"))
-      throw new Error(`Cannot back up ${redis.addr}: the transfer failed`);
+    const failure = new Error(`Cannot back up ${redis.addr}: the transfer failed`);
+    if (writes === null || !isReachable() || this.#has(redis, "backupFailure")) throw failure;
     this.#backups.push(writes);
     this.#invariants.ledger.onBackup(entries);
+    const deadlineMs = client.monotonicMs() + TIMING.restartMs;
+    while (!this.#network.connects(client.host, redis.host)) {
+      if (client.monotonicMs() >= deadlineMs) throw failure;
+      await client.sleep(TIMING.overdueMs);
+    }
     return { bytes: writes.length * WRITE_BYTES };
   }
 

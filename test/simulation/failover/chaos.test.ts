@@ -251,6 +251,17 @@ const REGRESSIONS = {
   "the disks of two primaries stall within a minute": "4000943",
   "an operator promotes a replica while the port of the leader's own primary is blocked": "4201499",
   "the leader changes as the primary's port is blocked": "4101000",
+  "the replicas lose power during a switchover, and the primary resumes": "5003536 --faults 1,2",
+  "the replicas resync after a script on a primary with min-replicas-to-write": "5001611 --faults 2,5,7",
+  "a primary loses power with the leader after a burst that made it reject writes": "4301605 --faults 3,7,8",
+  "the cluster is renamed just after a firewall has reset the primary's connections":
+    "4301229 --faults 4,5,6",
+  "such a firewall drops all packets later": "5100285 --faults 1,2,4,7",
+  "all hosts shut down, the only replica first": "5003771 --faults 3,5,6,7,10",
+  "a new primary crashes beside an outdated replica and its restarted predecessor": "5005395 --faults 6,7,8",
+  "a script ends behind a blocked port under a new leader": "4202604 --wait-replicas 1 --no-setting-off",
+  "the coordinators are starved while the primary's port is blocked": "4100797 --faults 5,6,10",
+  "the leader's link flaps while a server needs a backup": "5000258 --faults 6,7",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))

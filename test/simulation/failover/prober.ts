@@ -1,4 +1,5 @@
 import { MISSING_AFTER_MS } from "../../../coordinator/members/health/tier-health.js";
+import { PROBE_TIMEOUT_MS } from "../../../modules/redis/api/peer-calls.js";
 import type { CoordinatorProber } from "../../../modules/redis/readiness/coordinator-checks.js";
 import type { FailoverNetwork } from "./network.js";
 import type { SimulatedProcess } from "./process.js";
@@ -14,7 +15,7 @@ type Options = {
   readonly coordinatorOf: (id: string) => { readonly member: Pick<MemberModel, "process" | "lastContactMs"> };
 };
 
-/** Lets each coordinator try to connect to the servers. A failed attempt takes as long as a real timeout. */
+/** Lets each coordinator try to connect to the servers. A failed attempt, and the call to a paused coordinator, take as long as the real timeouts. */
 export function simulatedProber(
   { network, servers, member, coordinatorOf }: Options,
   caller: SimulatedProcess,
@@ -33,8 +34,11 @@ export function simulatedProber(
         network.reachesRedis(process.host, redis.host) && !redis.process.isDead;
       const failed = [...servers].filter(([, redis]) => !reaches(redis));
       const isSlow = failed.some(([, { host }]) => !network.reachesRedis(process.host, host));
-      await new Promise<void>((resolve) => caller.after(isSlow ? TIMEOUT_MS : 5, resolve));
-      if (!process.isRunning || !network.connects(caller.host, process.host))
+      const hasResponded = await new Promise<boolean>((resolve) => {
+        process.after(isSlow ? TIMEOUT_MS : 5, () => caller.run(() => resolve(true)));
+        caller.after(process.isDead ? 5 : PROBE_TIMEOUT_MS, () => resolve(false));
+      });
+      if (!hasResponded || !network.connects(caller.host, process.host))
         throw new Error(`${id} did not respond`);
       return {
         backupError: "",
