@@ -192,7 +192,7 @@ export type Promote = {
   readonly kind: "promote";
   readonly addr: string;
   readonly isForced: boolean;
-  /** The default is now. */
+  /** When the leader received the request. The default is `nowMs`. */
   readonly requestedMs?: number;
 };
 

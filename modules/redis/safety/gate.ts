@@ -148,9 +148,8 @@ function judgeWriter(facts: WriterFacts, writer: Writer, target: string): Stoppe
   const isPresumed = state === "silent" && !isGuarded;
   if (isPresumed && nowMs < presumedDeadMs) return { kind: "unguarded", addr, untilMs: presumedDeadMs };
   const witnesses = witnessesOf(facts, writer, target);
-  // An agent that is out of reach does not weaken the signs of an exit: it would fence the server's next process.
-  if (witnesses.length === 0 && !(isGuarded && writer.isReporting))
-    return writer.hasClosed === true && nowMs >= presumedDeadMs ? "presumption" : { kind: "unwatched", addr };
+  if (witnesses.length === 0 && isPresumed && writer.hasClosed === true) return "presumption";
+  if (witnesses.length === 0 && !(isGuarded && writer.isReporting)) return { kind: "unwatched", addr };
   const failsafeMs = Math.min(...witnesses.map((witness) => confirmedUntilMs(writer, witness)));
   const untilMs = Math.max(writer.leaseUntilMs, failsafeMs) + TIMING.fencingMs;
   if (withheldSinceMs !== null && nowMs >= untilMs) return isPresumed ? "presumption" : "leaseExpiry";

@@ -258,7 +258,8 @@ const REGRESSIONS = {
     "4301229 --faults 4,5,6",
   "such a firewall drops all packets later": "5100285 --faults 1,2,4,7",
   "all hosts shut down, the only replica first": "5003771 --faults 3,5,6,7,10",
-  "a new primary crashes beside an outdated replica and its restarted predecessor": "5005395 --faults 6,7,8",
+  "a new primary crashes, its replica is outdated, and its predecessor has restarted":
+    "5005395 --faults 6,7,8",
   "a script ends behind a blocked port under a new leader": "4202604 --wait-replicas 1 --no-setting-off",
   "the coordinators are starved while the primary's port is blocked": "4100797 --faults 5,6,10",
   "the leader's link flaps while a server needs a backup": "5000258 --faults 6,7",

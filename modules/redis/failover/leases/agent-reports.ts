@@ -173,7 +173,7 @@ export class AgentReports {
   /** An agent whose stream ended before its cluster was renamed cannot report under the new name. */
   #beforeRename(agentId: string, { addr }: NodeRef): AgentReport | undefined {
     const { nodes } = this.#replica.state;
-    return [...this.#reports].find(
+    return [...this.#reports].findLast(
       ([key, report]) =>
         report.agentId === agentId && report.endedMs !== null && !nodes.has(key) && key.endsWith(`/${addr}`),
     )?.[1];

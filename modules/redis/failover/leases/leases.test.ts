@@ -88,6 +88,17 @@ test("an agent that was partitioned before this coordinator started is known fro
   assert.deepEqual([isFenceable(one), isFenceable(two)], [true, false]);
 });
 
+test("the last report of an agent whose stream has ended is kept when its cluster is renamed", () => {
+  const renamed = { cluster: "orders", addr: "a:1" };
+  const { leases, sendReport, loseAgent } = leasesOf([renamed], { a: renamed });
+  sendReport("a", nodeAt("a:1"));
+
+  loseAgent("a", false);
+
+  const { state, reportedMs } = leases.agentOf(renamed);
+  assert.deepEqual([state, reportedMs], ["unable", new VirtualClock().monotonicMs()]);
+});
+
 test("reports of removed servers are eventually deleted", () => {
   const nodes = Array.from({ length: 200 }, (_, at) => nodeAt(`10.0.0.${at}:1`));
   const { isFenceable, sendReport } = leasesOf(nodes);

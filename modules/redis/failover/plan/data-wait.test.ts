@@ -365,22 +365,6 @@ test("after a power cut that no leader saw, a snapshot that lacks overdue writes
   assert.match(after(100), /no replica is eligible/);
 });
 
-test("the AOF of a replica that was away from an idle primary is of unknown age, unless it has missed a write", () => {
-  const after = (lostMs, status, changes = {}) =>
-    planned([exited(lostMs), fenced("b:1", { ...status, uptimeMs: lostMs })], {
-      evidence: {
-        ...recorded({ behindSinceMs: 1, exclusion: "disconnected" }).evidence,
-        overdueOffset: 1_000,
-        ...changes,
-      },
-    });
-
-  assert.match(after(29_000, FROM_AOF), /waits for the primary until/);
-  assert.equal(after(30_000, FROM_AOF), "begin b:1");
-  assert.match(after(600_000, FROM_AOF, { outdated: ["b:1"] }), /no replica is eligible/);
-  assert.match(after(600_000, EMPTY), /no replica is eligible/);
-});
-
 test("a server that is known to be too old does not block another that nothing tells apart from it", () => {
   const servers = [exited(30_000), fenced("b:1", FROM_AOF), fenced("c:1", FROM_AOF)];
 
@@ -388,4 +372,12 @@ test("a server that is known to be too old does not block another that nothing t
     planned(servers, { evidence: someEvidence({ replicas: {}, outdated: ["b:1"] }) }),
     "begin c:1",
   );
+});
+
+test("a server is not preferred to one that is known to be too old if their offsets are equal", () => {
+  const stale = { offset: 100, linkDownMs: 900_000 };
+  const servers = [exited(600_000), fenced("b:1", stale), fenced("c:1", stale)];
+  const evidence = someEvidence({ replicas: {}, outdated: ["b:1"] });
+
+  assert.match(planned(servers, { evidence }), /no replica is eligible/);
 });

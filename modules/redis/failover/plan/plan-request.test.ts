@@ -43,6 +43,11 @@ test("an interrupted switchover is completed if it has demoted the old primary, 
       planned([demoted, aServer("b:1", status)], { ...UNSEEN, inProgress: SWITCHOVER }),
       "promote b:1",
     );
+  const stale = { ...recorded({ behindSinceMs: 1, exclusion: "lagging" }).evidence, lastSeen: undefined };
+  assert.equal(
+    planned([demoted, aServer("b:1", {})], { evidence: stale, inProgress: SWITCHOVER }),
+    "promote b:1",
+  );
 });
 
 test("a request waits for a primary that has just responded, although the health checks still report it down", () => {
@@ -69,4 +74,13 @@ test("a requested switchover does not become a failover to a server that lacks d
     assert.match(after(status, lostMs + 100), /^refuse: the primary has just failed, and b:1/);
     assert.match(after(status, NOW_MS), /^expireLeases/);
   }
+});
+
+test("a request for the primary itself is refused if that has just restarted empty", () => {
+  const primary = { ...fenced("a:1", EMPTY), writableMs: NOW_MS - 100 };
+
+  assert.match(
+    planned([primary, aServer("b:1", null)], { request: { ...PROMOTE, addr: "a:1" } }),
+    /^refuse: the primary has just failed, and a:1 is empty/,
+  );
 });

@@ -96,13 +96,7 @@ function planPromote(view: ClusterView, target: LiveServer, request: Promote): F
   // The operator has asked for a switchover, and cannot have accepted a loss yet.
   const servedMs = Math.min(view.primary?.writableMs ?? -Infinity, view.primary?.probedMs ?? -Infinity);
   const hasJustFailed = view.mode === "auto" && requestedMs - servedMs < TIMING.secondMs;
-  if (
-    hasJustFailed &&
-    own.shortfall !== null &&
-    target !== view.primary &&
-    !isForced &&
-    view.inProgress === undefined
-  )
+  if (hasJustFailed && own.shortfall !== null && !isForced && view.inProgress === undefined)
     return refuse(
       `the primary has just failed, and ${addr} ${own.shortfall.text}`,
       "To accept that loss, repeat the command",

@@ -1014,18 +1014,26 @@ test("a later leader replaces a primary that an earlier one saw close its connec
   assert.match(after(undefined), /may still accept writes/);
 });
 
-test("such a primary is replaced also if its host was lost before a leader noticed that the agent had stopped", () => {
-  const primary = aServer("a:1", null, { agent: anAgent({ runId: "run", reportedMs: 0 }) });
-  const after = (isClosed, policy = {}) =>
-    planned([primary, fenced("b:1", {})], {
-      ...withTerms({ promotable: [] }),
-      evidence: someEvidence({ isClosed }),
-      policy: { ...CONFIG_DEFAULTS.failover, ...policy },
+test("a later leader relies on an exit that the agent has reported, unless the server may have been promoted since", () => {
+  const after = (evidence, changes = {}) => {
+    const primary = aServer("a:1", null, {
+      agent: anAgent({ liveness: null, reportedMs: -Infinity, awaitedSinceMs: 0 }),
+      ...changes,
     });
+    return planned([primary, fenced("b:1", {})], {
+      ...withTerms({ promotable: [] }),
+      evidence: someEvidence(evidence),
+    });
+  };
 
-  assert.equal(after(true), "begin b:1");
-  assert.match(after(undefined), /may still accept writes/);
-  assert.match(after(true, { presumeDeadAfterMs: "off" }), /may still accept writes/);
+  assert.equal(after({ hasExited: true }), "begin b:1");
+  for (const waiting of [
+    after({ isClosed: true }),
+    after({ hasExited: true }, { abortedId: 2 }),
+    after({ hasExited: true }, { lastRunId: "next" }),
+    after({ hasExited: true }, { agent: anAgent({ runId: "next", reportedMs: 0 }) }),
+  ])
+    assert.match(waiting, /may still accept writes/);
 });
 
 test("a server that keeps loading delays the first replica of a new primary only briefly", () => {

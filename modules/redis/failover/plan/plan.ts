@@ -1,6 +1,7 @@
 /** Decides the next step for one Redis cluster. Pure. Start here: the rules are in order of priority. */
 import { leavesRolesAlone } from "../../../../common/config/cluster-types.js";
 import { isAutomatic } from "../../../../common/model/redis/failover.js";
+import { holdsAllOf } from "../../safety/history.js";
 import { candidateOf, wasPromotedByUs } from "./candidates.js";
 import { planExternal } from "./external-primary.js";
 import { planAdoption, planBootstrap } from "./plan-adoption.js";
@@ -8,7 +9,7 @@ import { planRecovery } from "./plan-recovery.js";
 import { handoverDueMs, planRelief } from "./plan-relief.js";
 import { planRepairs } from "./plan-repairs.js";
 import { planRequest } from "./plan-request.js";
-import { hasOverdueScript, isServing, mayBeSlow } from "./primary-health.js";
+import { hasOverdueScript, hasRestarted, isServing, mayBeSlow } from "./primary-health.js";
 import { fencedWhilePaused } from "../reports/problems.js";
 import { isLive, serverAt, wait } from "../view.js";
 import type { FailoverAction, ClusterView, LiveServer } from "../view.js";
@@ -80,7 +81,9 @@ function planInterruptedSwitchover(view: ClusterView, from: string, to: string):
   if (view.mode === "auto" && isLive(next) && !wasPromotedByUs(view, next)) {
     const { isRestartedReplica, shortfall } = candidateOf(view, next);
     if (isRestartedReplica) return { kind: "abort", note: `${to} restarted` };
-    if (shortfall !== null) return { kind: "abort", note: `${to} ${shortfall.text}` };
+    const hasAllWrites =
+      isLive(old) && !hasRestarted(view, old.status) && holdsAllOf(next.status, old.status);
+    if (shortfall !== null && !hasAllWrites) return { kind: "abort", note: `${to} ${shortfall.text}` };
   }
   return planRequest(view, { kind: "promote", addr: to, isForced: false });
 }

@@ -98,19 +98,14 @@ function isProvenTooOld(view: ClusterView, { addr, status, position }: Holder): 
  */
 function mayBeRecent(view: ClusterView, { addr, status, position }: Holder): boolean {
   const { overdueOffset, lastSeen, replicas, outdated } = view.evidence ?? {};
-  const { isSlow = false, exclusion } = replicas?.[addr] ?? {};
-  const isOutdated = outdated?.includes(addr) === true;
-  if (overdueOffset === undefined || isSlow) return false;
-  // An AOF has no offset, so only the leader's record shows that it has missed no such write.
-  if (position === null)
-    return (
-      exclusion === "disconnected" && !isOutdated && status.linkDownMs === null && hasWholeAof(view, status)
-    );
+  if (overdueOffset === undefined || replicas?.[addr]?.isSlow === true || !hasCurrentId(view, status))
+    return false;
   const firstOffset = Math.min(lastSeen?.firstOffset ?? 0, lastSeen?.settledOffset ?? 0);
   const offset = Math.max(overdueOffset, lastSeen?.requiredOffset ?? firstOffset);
   // The offset is not committed again once a replica is outdated, so even a small gap may stand for any number of writes.
-  const isBehind = isOutdated ? position < offset : lacksWrites(position, offset);
-  return hasCurrentId(view, status) && !isBehind && (lastSeen !== undefined || wasConnected(view, status));
+  const isBehind =
+    outdated?.includes(addr) === true ? !isAtLeast(position, offset) : lacksWrites(position, offset);
+  return position !== null && !isBehind && (lastSeen !== undefined || wasConnected(view, status));
 }
 
 function recordedShortfall(view: ClusterView, { addr, status, position }: Holder): Shortfall | null {

@@ -56,10 +56,17 @@ export function rankCandidates(
 function fitnessOrder(view: ClusterView): (left: PrimaryCandidate, right: PrimaryCandidate) => number {
   const zone = view.primary?.agent?.zone ?? "";
   const mayPrimaryRun = view.primary !== undefined && !hasProcessExited(view, view.primary);
-  const merits = ({ server, shortfall, isDoubtful, isUpToDate }: PrimaryCandidate): readonly number[] =>
+  const merits = ({
+    server,
+    position,
+    shortfall,
+    isDoubtful,
+    isUpToDate,
+  }: PrimaryCandidate): readonly number[] =>
     [
-      shortfall?.isKnown !== true,
       server.attempts.retryAtMs <= view.nowMs,
+      // Equal positions prove equal data, whereas equal key counts do not.
+      position !== null || shortfall?.isKnown !== true,
       server.addr === view.inProgress?.to,
       server === view.primary,
       server.status.priority > 0,

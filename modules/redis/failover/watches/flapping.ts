@@ -66,8 +66,8 @@ function followRejections(
 ): Outage | undefined {
   if (maxLagMs === undefined) return undefined;
   // A script or a stall silences the server on its own host too, and says nothing about the link.
-  const isStalled = isFreshAt(nowMs, agent) && agent?.liveness?.activity !== "responsive";
-  if (isStalled && outage?.isFlapping !== true) return undefined;
+  const isSilentLocally = isFreshAt(nowMs, agent) && agent?.liveness?.activity !== "responsive";
+  if (isSilentLocally && outage?.isFlapping !== true) return undefined;
   if (failure?.kind === "silent")
     return { sinceMs: respondedMs, isFlapping: false, ...outage, silentMs: nowMs };
   const isRejecting = status?.role === "primary" && status.replicaSilencesMs.every((ms) => ms > maxLagMs);
