@@ -381,3 +381,15 @@ test("a server is not preferred to one that is known to be too old if their offs
 
   assert.match(planned(servers, { evidence }), /no replica is eligible/);
 });
+
+test("a replica under the primary's last ID wins against an equal offset from before its promotion", () => {
+  const history = [
+    { id: "next", endOffset: null },
+    { id: "id", endOffset: 1_000 },
+  ];
+  const synced = fenced("c:1", { replicationId: "next" });
+  const changes = { evidence: someEvidence({ history }) };
+
+  assert.equal(planned([fenced("a:1", fromRdb(1_000)), synced], changes), "begin c:1");
+  assert.equal(planned([exited(), fenced("b:1", {}), synced], changes), "begin c:1");
+});
