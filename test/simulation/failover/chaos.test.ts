@@ -263,6 +263,7 @@ const REGRESSIONS = {
   "a script ends behind a blocked port under a new leader": "4202604 --wait-replicas 1 --no-setting-off",
   "the coordinators are starved while the primary's port is blocked": "4100797 --faults 5,6,10",
   "the leader's link flaps while a server needs a backup": "5000258 --faults 6,7",
+  "a primary with min-replicas-to-write loses its replicas during one short gap": "5200648 --wait-replicas 1",
   "a restarted primary accepts writes before it has a backlog, and loses power when idle": "5300290",
 };
 

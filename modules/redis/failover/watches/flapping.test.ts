@@ -108,12 +108,13 @@ test("a fence does not end the outage of a flapping primary that rejects writes,
   };
 
   assert.equal(failedSinceMs(4_000, "fenced"), undefined);
+  assert.equal(failedSinceMs(6_000, "primary"), undefined, "one gap is no flapping");
   assert.equal(failedSinceMs(8_000, "primary"), 0);
   assert.equal(failedSinceMs(30_000, "fenced"), 0);
   assert.equal(failedSinceMs(60_000, "fenced"), undefined);
 });
 
-test("a primary that rejects writes after a script or a stall has no unstable link", () => {
+test("a primary that rejects writes between scripts or stalls has no unstable link", () => {
   const isFailedAfter = (activity) => {
     const watch = new FlappingWatch();
     const at = (nowMs, status) => {
@@ -129,8 +130,11 @@ test("a primary that rejects writes after a script or a stall has no unstable li
         nowMs,
       });
     };
+    const rejecting = { role: "primary", replicaSilencesMs: [7_000] };
     at(7_000, null);
-    return at(7_100, { role: "primary", replicaSilencesMs: [7_000] }).isolation !== undefined;
+    at(7_100, rejecting);
+    at(9_000, null);
+    return at(9_100, rejecting).isolation !== undefined;
   };
 
   assert.deepEqual(["busy", "unknown", "stuck", "responsive"].map(isFailedAfter), [

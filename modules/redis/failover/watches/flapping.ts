@@ -11,6 +11,8 @@ type Outage = {
   readonly isFlapping: boolean;
   /** The leader's own probes have had no response for `down_after`. */
   readonly wasMissed?: boolean;
+  /** The primary has rejected writes after a silence. */
+  readonly hasRejected?: boolean;
 };
 
 type Times = { readonly nowMs: number; readonly downAfterMs: number };
@@ -68,8 +70,9 @@ function followRejections(
   // A script or a stall silences the server on its own host too, and says nothing about the link.
   const isSilentLocally = isFreshAt(nowMs, agent) && agent?.liveness?.activity !== "responsive";
   if (isSilentLocally && outage?.isFlapping !== true) return undefined;
+  // One gap is no flapping: the replicas may be missing for another reason, and the primary has the newest data.
   if (failure?.kind === "silent")
-    return { sinceMs: respondedMs, isFlapping: false, ...outage, silentMs: nowMs };
+    return { sinceMs: respondedMs, ...outage, isFlapping: outage?.hasRejected === true, silentMs: nowMs };
   const isRejecting = status?.role === "primary" && status.replicaSilencesMs.every((ms) => ms > maxLagMs);
   // Resuming a fenced one would cancel the failover that waits for data.
   const isHeld =
@@ -77,7 +80,7 @@ function followRejections(
     outage?.isFlapping === true &&
     nowMs - outage.sinceMs < TIMING.dataWaitMs + downAfterMs;
   return (isRejecting || isHeld) && outage !== undefined && nowMs - outage.silentMs < downAfterMs
-    ? { ...outage, isFlapping: true }
+    ? { ...outage, hasRejected: true }
     : undefined;
 }
 
