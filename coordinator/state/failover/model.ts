@@ -163,8 +163,6 @@ export type ReplicationEvidence = {
   };
   /** The primary closed the leader's connection and its replication links together, and has not responded since. */
   readonly isClosed?: true;
-  /** The primary's agent has reported the exit of this process. */
-  readonly hasExited?: true;
   /** When the leader found that the primary kept responding while its agent was silent. */
   readonly agentAbsentAtMs?: number;
 };

@@ -28,7 +28,7 @@ import type { IsolationOptions } from "./watches/isolation.js";
 import { MinReplicasReader } from "./watches/min-replicas.js";
 import { nextTerms } from "./leases/lease-terms.js";
 import type { Leases } from "./leases/leases.js";
-import { hasExitReport, hasProcessExited, isServing } from "./plan/primary-health.js";
+import { isServing } from "./plan/primary-health.js";
 import { OutsiderWatch } from "./watches/outsider.js";
 import { hasClosed } from "./plan/presumption.js";
 import { Probe } from "./probe.js";
@@ -288,7 +288,6 @@ export class ClusterObserver {
     }
     tracker.recordPrimaryLoss(policy);
     tracker.set("isClosed", hasClosed(view, primary) || undefined);
-    if (hasProcessExited(view, primary) && hasExitReport(view, primary)) tracker.set("hasExited", true);
     tracker.forgetOverwritten(servers);
     return { ...view, evidence: tracker.evidence };
   }

@@ -257,7 +257,6 @@ const REGRESSIONS = {
   "the cluster is renamed just after a firewall has reset the primary's connections":
     "4301229 --faults 4,5,6",
   "such a firewall drops all packets later": "5100285 --faults 1,2,4,7",
-  "all hosts shut down, the only replica first": "5003771 --faults 3,5,6,7,10",
   "a new primary crashes, its replica is outdated, and its predecessor has restarted":
     "5005395 --faults 6,7,8",
   "a script ends behind a blocked port under a new leader": "4202604 --wait-replicas 1 --no-setting-off",

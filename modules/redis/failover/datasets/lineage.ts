@@ -19,6 +19,11 @@ export function hasCurrentId(view: Sources, { replicationId }: ServerStatus): bo
   return replicationId === view.evidence?.history[0]?.id || laterIds(view).includes(replicationId);
 }
 
+/** A primary without a backlog does not count its writes, so the same offset may stand for less under an earlier ID. */
+export function hasEarlierId(view: Sources, status: ServerStatus): boolean {
+  return !hasCurrentId(view, status) && status.previous?.id !== view.evidence?.history[0]?.id;
+}
+
 /** Only the IDs that the leader or an agent has seen on the primary process, as proofs about confirmed writes need. */
 export function witnessedLineage(view: Sources): Lineage | undefined {
   return withIds(view, witnessedIds(view));

@@ -393,3 +393,9 @@ test("a replica under the primary's last ID wins against an equal offset from be
   assert.equal(planned([fenced("a:1", fromRdb(1_000)), synced], changes), "begin c:1");
   assert.equal(planned([exited(), fenced("b:1", {}), synced], changes), "begin c:1");
 });
+
+test("a primary that restarts unfenced from a current snapshot stays, although it has taken a new ID", () => {
+  const restarted = { ...fromRdb(1_000), replicationId: "next", previous: { id: "id", endOffset: 1_000 } };
+
+  assert.equal(planned([fenced("a:1", restarted), fenced("b:1", {})]), "begin a:1");
+});

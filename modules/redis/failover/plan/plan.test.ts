@@ -1014,28 +1014,6 @@ test("a later leader replaces a primary that an earlier one saw close its connec
   assert.match(after(undefined), /may still accept writes/);
 });
 
-test("a later leader relies on an exit that the agent has reported, unless the server may have been promoted since", () => {
-  const after = (evidence, changes = {}) => {
-    const primary = aServer("a:1", null, {
-      agent: anAgent({ liveness: null, reportedMs: -Infinity, awaitedSinceMs: 0 }),
-      ...changes,
-    });
-    return planned([primary, fenced("b:1", {})], {
-      ...withTerms({ promotable: [] }),
-      evidence: someEvidence(evidence),
-    });
-  };
-
-  assert.equal(after({ hasExited: true }), "begin b:1");
-  for (const waiting of [
-    after({ isClosed: true }),
-    after({ hasExited: true }, { abortedId: 2 }),
-    after({ hasExited: true }, { lastRunId: "next" }),
-    after({ hasExited: true }, { agent: anAgent({ runId: "next", reportedMs: 0 }) }),
-  ])
-    assert.match(waiting, /may still accept writes/);
-});
-
 test("a server that keeps loading delays the first replica of a new primary only briefly", () => {
   const { record } = aView([]);
   const saved = { ...fenced("b:1", {}), attempts: { ...healthy.attempts, savedDataset: "run/id/1000" } };

@@ -99,14 +99,11 @@ export function hasProcessExited(view: ClusterView, server: ServerView): boolean
   return failure?.kind === "refused" || node.cutIndex > (view.record?.end.index ?? 0);
 }
 
-/** The exit of the last known process stays a proof after its agent has stopped, and under the next leader. */
-export function hasExitReport({ primary, evidence, inProgress }: ClusterView, server: ServerView): boolean {
-  const { addr, agent, lastRunId, abortedId } = server;
+/** The exit of the last known process stays a proof after its agent has stopped. */
+function hasExitReport({ primary, evidence }: ClusterView, server: ServerView): boolean {
+  const { agent, lastRunId } = server;
   const runId = lastRunId || (server === primary ? evidence?.runId : undefined);
-  if (agent?.runId !== undefined) return agent.liveness?.activity === "gone" && agent.runId === runId;
-  // An earlier leader may have promoted the server's next process.
-  const mayBePromoted = inProgress?.to === addr || abortedId !== undefined;
-  return server === primary && evidence?.hasExited === true && runId === evidence.runId && !mayBePromoted;
+  return agent?.liveness?.activity === "gone" && runId !== undefined && agent.runId === runId;
 }
 
 /** Until when a new leader waits for the first report of an agent, which would fence the server again without a lease. */

@@ -5,7 +5,7 @@ import { candidatesOf } from "./candidates.js";
 import type { PrimaryCandidate } from "./candidates.js";
 import { doubtAbout } from "../datasets/confirmed-writes.js";
 import { isPromotable } from "../leases/lease-terms.js";
-import { hasCurrentId, positionOf } from "../datasets/lineage.js";
+import { hasEarlierId, positionOf } from "../datasets/lineage.js";
 import { hasProcessExited } from "./primary-health.js";
 import type { ClusterView, LiveServer } from "../view.js";
 
@@ -68,8 +68,7 @@ function fitnessOrder(view: ClusterView): (left: PrimaryCandidate, right: Primar
       // Equal positions prove equal data, whereas equal key counts do not.
       position !== null || shortfall?.isKnown !== true,
       server.addr === view.inProgress?.to,
-      // A primary without a backlog does not count its writes, so the same offset may stand for less under an earlier ID.
-      hasCurrentId(view, server.status),
+      position !== null && !hasEarlierId(view, server.status),
       server === view.primary,
       server.status.priority > 0,
       !server.isOutOfService,
