@@ -161,7 +161,7 @@ export type ReplicationEvidence = {
     /** The smallest size of a durable AOF during the last `max_lag`. */
     readonly aofBytes?: number;
   };
-  /** The primary closed the leader's connection and its replication links together, and has not responded since. */
+  /** The primary closed the leader's connection and its replication links together, or has restarted behind a fence. */
   readonly isClosed?: true;
   /** When the leader found that the primary kept responding while its agent was silent. */
   readonly agentAbsentAtMs?: number;

@@ -30,7 +30,7 @@ import { nextTerms } from "./leases/lease-terms.js";
 import type { Leases } from "./leases/leases.js";
 import { isServing } from "./plan/primary-health.js";
 import { OutsiderWatch } from "./watches/outsider.js";
-import { hasClosed } from "./plan/presumption.js";
+import { hasClosed, hasRestartedFenced } from "./plan/presumption.js";
 import { Probe } from "./probe.js";
 import { cooldownUntilMs, formerPrimary, mayPredateRestore, recordElsewhere, recordsOf } from "./records.js";
 import { RosterTracker } from "./leases/roster-tracker.js";
@@ -287,7 +287,8 @@ export class ClusterObserver {
       return { ...view, evidence: tracker.evidence, strangers };
     }
     tracker.recordPrimaryLoss(policy);
-    tracker.set("isClosed", hasClosed(view, primary) || undefined);
+    const isClosed = primary.status === null ? hasClosed(view, primary) : hasRestartedFenced(view, primary);
+    tracker.set("isClosed", isClosed || undefined);
     tracker.forgetOverwritten(servers);
     return { ...view, evidence: tracker.evidence };
   }

@@ -264,6 +264,10 @@ const REGRESSIONS = {
   "the leader's link flaps while a server needs a backup": "5000258 --faults 6,7",
   "a primary with min-replicas-to-write loses its replicas during one short gap": "5200648 --wait-replicas 1",
   "a restarted primary accepts writes before it has a backlog, and loses power when idle": "5300290",
+  "a primary restarts fenced, and shuts down with the leader": "5401416 --faults 4,10,12",
+  "such a primary shuts down while no majority runs": "5400878 --faults 3,5,7,11",
+  "a primary crashes with its agent while its replicas are partitioned or stalled":
+    "5402174 --wait-replicas 1 --no-setting-off --faults 2,5,6",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))

@@ -399,3 +399,17 @@ test("a primary that restarts unfenced from a current snapshot stays, although i
 
   assert.equal(planned([fenced("a:1", restarted), fenced("b:1", {})]), "begin a:1");
 });
+
+test("a wait for data announces no promotion that needs an operator", () => {
+  const agent = anAgent({ runId: "run", state: "unable", reportedMs: 0 });
+  const replica = { ...fenced("b:1", { ...fromRdb(500), uptimeMs: 10_000 }), detachedSinceMs: 0 };
+  const when = (changes) =>
+    planned([aServer("a:1", null, { agent }), replica], {
+      evidence: someEvidence({ lastSeen: undefined, ...changes }),
+      withheldSinceMs: 0,
+    });
+
+  assert.match(when({}), /^wait: a:1 may still accept writes.* --force.* b:1 may lack writes/);
+  assert.doesNotMatch(when({}), /then promotes/);
+  assert.match(when({ isClosed: true }), /^wait: [^|]* then promotes b:1/);
+});

@@ -132,20 +132,24 @@ function planSuccession(view: ClusterView, primary: ServerView, reason: string):
   if (dataWait === null) return planAutoPromotion(view, best, reason + comparisonOf(primary, best));
   const { untilMs } = dataWait;
   const holders = andList(dataWait.missing.map(({ addr }) => addr));
-  if (nowMs >= untilMs) {
-    const risk = `${best.addr} ${shortfall?.text ?? "may lack the last writes"}`;
-    const loss = `${risk}. Newer writes may remain on ${holders}. A server that returns with them is backed up`;
-    return planAutoPromotion(view, best, `${reason}. ${loss}`);
-  }
+  const risk = `${best.addr} ${shortfall?.text ?? "may lack the last writes"}`;
+  const loss = `${risk}. Newer writes may remain on ${holders}. A server that returns with them is backed up`;
+  const promotion = planAutoPromotion(view, best, `${reason}. ${loss}`);
+  if (nowMs >= untilMs) return promotion;
   const isPrimaryMissing = dataWait.missing.includes(primary);
   if (untilMs === Infinity)
     return waitForOperator(
       view,
       isPrimaryMissing ? noReplica : `${reason} and may have lost data that ${holders} still holds`,
     );
+  // The operator must not wait for a promotion that the gate will not allow.
+  const isBarred = promotion.kind === "wait" && promotion.reason === "blocked";
+  const obstacles = isBarred && (promotion.untilMs ?? Infinity) > untilMs ? promotion.problems : [];
   const until = formatUtcTime(wallMs + untilMs - nowMs, wallMs);
-  const situation = `${reason}. ${best.addr} ${shortfall?.isKnown === true ? "lacks" : "may lack"} writes, so failover waits for ${isPrimaryMissing ? "the primary" : holders} until ${until}, and then promotes ${best.addr}`;
-  return { ...waitForOperator(view, situation), untilMs };
+  const outlook = `, so failover waits for ${isPrimaryMissing ? "the primary" : holders} until ${until}, and then promotes ${best.addr}`;
+  const situation = `${reason}. ${best.addr} ${shortfall?.isKnown === true ? "lacks" : "may lack"} writes`;
+  const waiting = waitForOperator(view, obstacles.length === 0 ? situation + outlook : situation);
+  return { ...waiting, problems: [...obstacles, ...waiting.problems], untilMs };
 }
 
 /** Completes the reason for a choice in which the primary took part. */

@@ -955,6 +955,40 @@ test("a vanished primary whose host refuses connections is presumed dead althoug
   assert.match(when("silent"), /may still accept writes/);
 });
 
+test("a primary that the leader lost with its agent is presumed dead, whenever its replicas noticed", () => {
+  const endedMs = NOW_MS - 60_000;
+  const agent = anAgent({ runId: "run", state: "unable", reportedMs: endedMs, endedMs });
+  const replica = { ...fenced("b:1", { linkDownMs: 50_000 }), detachedSinceMs: 0 };
+  const when = (kind, probedMs) => {
+    const failure = { kind, message: "" };
+    const primary = aServer("a:1", null, {
+      agent,
+      lastRunId: "run",
+      respondedMs: endedMs,
+      probedMs,
+      failure,
+    });
+    return planned([primary, replica], { withheldSinceMs: 0 });
+  };
+
+  assert.equal(when("refused", endedMs), "begin b:1");
+  assert.match(when("silent", endedMs), /may still accept writes/);
+  assert.match(when("refused", endedMs - 10_000), /may still accept writes/);
+});
+
+test("the recorded end of a primary does not count once a leader may have promoted it again", () => {
+  const agent = anAgent({ runId: "run", state: "unable", reportedMs: 0 });
+  const replica = { ...fenced("b:1", {}), detachedSinceMs: 0 };
+  const when = (abortedId) =>
+    planned([aServer("a:1", null, { agent, abortedId }), replica], {
+      evidence: someEvidence({ isClosed: true }),
+      withheldSinceMs: 0,
+    });
+
+  assert.equal(when(undefined), "begin b:1");
+  assert.match(when(2), /may still accept writes/);
+});
+
 test("min-replicas-to-write stands in for an agent, once too few replicas can remain on the primary's side", () => {
   const primary = aServer("a:1", null, { agent: anAgent({ state: "unable", reportedMs: 0 }) });
   const detached = (addr, agoMs) => ({ ...fenced(addr, {}), detachedSinceMs: NOW_MS - agoMs });

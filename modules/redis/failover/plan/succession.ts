@@ -65,7 +65,7 @@ function fitnessOrder(view: ClusterView): (left: PrimaryCandidate, right: Primar
   }: PrimaryCandidate): readonly number[] =>
     [
       server.attempts.retryAtMs <= view.nowMs,
-      // Equal positions prove equal data, whereas equal key counts do not.
+      // Equal key counts do not make up for a known shortfall.
       position !== null || shortfall?.isKnown !== true,
       server.addr === view.inProgress?.to,
       position !== null && !hasEarlierId(view, server.status),
