@@ -161,7 +161,10 @@ export type ReplicationEvidence = {
     /** The smallest size of a durable AOF during the last `max_lag`. */
     readonly aofBytes?: number;
   };
-  /** The primary closed the leader's connection and its replication links together, or has restarted behind a fence. */
+  /**
+   * The primary closed the leader's connection and its replication links together, or has restarted behind a fence.
+   * A leader removes this when the server responds without a fence, and before it promotes that server again.
+   */
   readonly isClosed?: true;
   /** When the leader found that the primary kept responding while its agent was silent. */
   readonly agentAbsentAtMs?: number;

@@ -287,8 +287,9 @@ export class ClusterObserver {
       return { ...view, evidence: tracker.evidence, strangers };
     }
     tracker.recordPrimaryLoss(policy);
-    const isClosed = primary.status === null ? hasClosed(view, primary) : hasRestartedFenced(view, primary);
-    tracker.set("isClosed", isClosed || undefined);
+    // Without automatic failover, the operator may lift the fence.
+    const staysFenced = view.mode === "auto" && primary.status !== null && hasRestartedFenced(view, primary);
+    tracker.set("isClosed", staysFenced || hasClosed(view, primary) || undefined);
     tracker.forgetOverwritten(servers);
     return { ...view, evidence: tracker.evidence };
   }

@@ -371,6 +371,8 @@ export class Reconciler {
       await Promise.all([
         replica.readBarrier(),
         action.kind === "attach" && this.#commitAttach(view, action.addrs),
+        // The next leader must not rely on `isClosed` once the same server may accept writes again.
+        action.kind === "promote" && isReopened(view, action.addr) && this.#commitEvidence(view),
       ]);
       if (!isRecent(view.nowMs)) this.#confirmed = { steps, atMs: clock.monotonicMs() };
     }
@@ -426,6 +428,10 @@ export class Reconciler {
 
 function hasServingPrimary(view: ClusterView): boolean {
   return view.primary !== undefined && isServing(view, view.primary);
+}
+
+function isReopened({ record }: ClusterView, addr: string): boolean {
+  return record?.to === addr && record.replication?.isClosed === true;
 }
 
 /** The problems that do not depend on the plan. */

@@ -409,7 +409,7 @@ test("a wait for data announces no promotion that needs an operator", () => {
       withheldSinceMs: 0,
     });
 
-  assert.match(when({}), /^wait: a:1 may still accept writes.* --force.* b:1 may lack writes/);
+  assert.match(when({}), /^wait: a:1 may still accept writes.* b:1 may lack writes .* --force$/);
   assert.doesNotMatch(when({}), /then promotes/);
   assert.match(when({ isClosed: true }), /^wait: [^|]* then promotes b:1/);
 });

@@ -51,7 +51,7 @@ export function planRecovery(view: ClusterView, primary: ServerView): FailoverAc
     : action;
 }
 
-/** The gate cannot see a removed primary, so only one that had exited or passed the gate before is replaced. */
+/** The gate cannot see a removed primary, so it is replaced only if it had stopped or passed the gate before. */
 export function planAfterRemoval(view: ClusterView, reason: string): FailoverAction {
   const { evidence, inProgress, servers, policy, nowMs } = view;
   const missing = servers.filter(({ status }) => status?.isLoading !== false);
@@ -142,14 +142,20 @@ function planSuccession(view: ClusterView, primary: ServerView, reason: string):
       view,
       isPrimaryMissing ? noReplica : `${reason} and may have lost data that ${holders} still holds`,
     );
-  // The operator must not wait for a promotion that the gate will not allow.
-  const isBarred = promotion.kind === "wait" && promotion.reason === "blocked";
-  const obstacles = isBarred && (promotion.untilMs ?? Infinity) > untilMs ? promotion.problems : [];
+  const lack = `${best.addr} ${shortfall?.isKnown === true ? "lacks" : "may lack"} writes`;
+  // The operator must not wait for a promotion that the gate will never allow.
+  if (
+    promotion.kind === "wait" &&
+    promotion.reason === "blocked" &&
+    (promotion.untilMs ?? Infinity) === Infinity
+  )
+    return {
+      ...promotion,
+      problems: promotion.problems.map((each) => ({ ...each, message: `${each.message}. ${lack}` })),
+    };
   const until = formatUtcTime(wallMs + untilMs - nowMs, wallMs);
-  const outlook = `, so failover waits for ${isPrimaryMissing ? "the primary" : holders} until ${until}, and then promotes ${best.addr}`;
-  const situation = `${reason}. ${best.addr} ${shortfall?.isKnown === true ? "lacks" : "may lack"} writes`;
-  const waiting = waitForOperator(view, obstacles.length === 0 ? situation + outlook : situation);
-  return { ...waiting, problems: [...obstacles, ...waiting.problems], untilMs };
+  const situation = `${reason}. ${lack}, so failover waits for ${isPrimaryMissing ? "the primary" : holders} until ${until}, and then promotes ${best.addr}`;
+  return { ...waitForOperator(view, situation), untilMs };
 }
 
 /** Completes the reason for a choice in which the primary took part. */

@@ -976,17 +976,18 @@ test("a primary that the leader lost with its agent is presumed dead, whenever i
   assert.match(when("refused", endedMs - 10_000), /may still accept writes/);
 });
 
-test("the recorded end of a primary does not count once a leader may have promoted it again", () => {
+test("the recorded end of a primary does not count after a restore", () => {
   const agent = anAgent({ runId: "run", state: "unable", reportedMs: 0 });
   const replica = { ...fenced("b:1", {}), detachedSinceMs: 0 };
-  const when = (abortedId) =>
-    planned([aServer("a:1", null, { agent, abortedId }), replica], {
+  const when = (mayBeRestored) =>
+    planned([aServer("a:1", null, { agent }), replica], {
       evidence: someEvidence({ isClosed: true }),
+      mayBeRestored,
       withheldSinceMs: 0,
     });
 
-  assert.equal(when(undefined), "begin b:1");
-  assert.match(when(2), /may still accept writes/);
+  assert.equal(when(false), "begin b:1");
+  assert.match(when(true), /may still accept writes/);
 });
 
 test("min-replicas-to-write stands in for an agent, once too few replicas can remain on the primary's side", () => {

@@ -37,7 +37,7 @@ export function hasClosed(view: ClusterView, server: ServerView): boolean {
   const { status, lastStatus, failure, isClosedByServer, probedMs } = server;
   if (status !== null || isLinked(view, server) || !["refused", "silent"].includes(failure?.kind ?? ""))
     return false;
-  const isRecorded = isUnpromotedPrimary(view, server) && view.evidence?.isClosed === true;
+  const isRecorded = server === view.primary && view.evidence?.isClosed === true && !view.mayBeRestored;
   if (isRecorded || hasRestartedFenced(view, server) || lastStatus?.isShuttingDown === true) return true;
   // If the links had ended long before, or never existed, refused connections must confirm the exit.
   const sinceMs = Math.max(...linkEndsMs(view)) - probedMs;
@@ -47,14 +47,9 @@ export function hasClosed(view: ClusterView, server: ServerView): boolean {
 
 /** The primary was last seen as a new process behind a fence, which only a promotion lifts. */
 export function hasRestartedFenced(view: ClusterView, server: ServerView): boolean {
-  const { lastStatus } = server;
-  if (!isUnpromotedPrimary(view, server) || lastStatus?.role !== "fenced") return false;
-  return lastStatus.runId !== (view.evidence?.runId ?? lastStatus.runId);
-}
-
-/** The server is the committed primary, and no leader may have promoted it again since. */
-function isUnpromotedPrimary({ primary, inProgress }: ClusterView, server: ServerView): boolean {
-  return server === primary && inProgress?.to !== server.addr && server.abortedId === undefined;
+  const { addr, lastStatus, abortedId } = server;
+  if (server !== view.primary || view.inProgress?.to === addr || abortedId !== undefined) return false;
+  return lastStatus?.role === "fenced" && lastStatus.runId !== (view.evidence?.runId ?? lastStatus.runId);
 }
 
 /**
@@ -78,8 +73,8 @@ function isLinked({ servers }: ClusterView, { addr }: ServerView): boolean {
 function hasVanishedWithAgent(view: ClusterView, server: ServerView, endedMs: number): boolean {
   if (lastResponseMs(view, server) > endedMs + TIMING.absentMs / 2) return false;
   const endsMs = linkEndsMs(view);
-  const hasLostLeader = server.lastRunId !== "" && endedMs - server.probedMs <= TIMING.absentMs;
-  if (isRefusing(server) && (endsMs.length === 0 || hasLostLeader)) return true;
+  const wasReachedUntilThen = server.lastRunId !== "" && endedMs - server.probedMs <= TIMING.absentMs;
+  if (isRefusing(server) && (endsMs.length === 0 || wasReachedUntilThen)) return true;
   // A stalled coordinator notices the end of the stream late, and a replica that sends nothing the end of its link.
   return [endedMs, server.agent?.sentMs ?? endedMs].some((atMs) =>
     endsMs.some((endMs) => Math.abs(endMs - atMs) <= TIMING.absentMs),

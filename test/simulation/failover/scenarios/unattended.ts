@@ -1,10 +1,11 @@
 /** Faults of everyday operation after which writes return without an operator, as they do with Sentinel. */
 import assert from "node:assert/strict";
 
+import { primaryRecord } from "../../../../coordinator/state/failover/primary.js";
 import { killPod, partition, powerOff, raiseFirewall, stallAgent, stallRedis } from "../host-faults.js";
 import { runUntilReplaced } from "../lasting-faults.js";
 import { quickScenario, scenario } from "../scenario.js";
-import { assertHasWrite, runUntilHealthy, start } from "../scene.js";
+import { assertHasWrite, runUntil, runUntilHealthy, start } from "../scene.js";
 
 quickScenario("a primary that only its own host reaches is fenced and replaced", async () => {
   const { world, servers, first } = await start();
@@ -145,3 +146,18 @@ for (const [situation, policy, before, after] of [
 
     assert.ok(!servers.slice(1).some(({ takesWrites }) => takesWrites));
   });
+
+scenario(
+  "no next leader would take a restarted primary for stopped once it accepts writes again",
+  async () => {
+    const { world, servers } = await start();
+    const isRecordedAsStopped = () => primaryRecord(world.state, "cache").replication.isClosed === true;
+    for (const redis of servers.toReversed()) redis.shutDown();
+    await runUntil(world, 100, isRecordedAsStopped);
+
+    for (const redis of servers) redis.start({ isFenced: true });
+    await runUntil(world, 1, () => servers[0].takesWrites);
+
+    assert.ok(!isRecordedAsStopped());
+  },
+);
