@@ -10,7 +10,7 @@ import { NEEDS_ALL } from "./skips.mjs";
  * @typedef {object} Part
  * @property {string} name
  * @property {readonly [string, ...string[]]} command
- * @property {"check" | "exclusive" | "shared" | "browser" | "background"} lane See schedule.mjs.
+ * @property {"check" | "exclusive" | "shared" | "browser" | "idle" | "background"} lane See schedule.mjs.
  * @property {readonly string[]} files Empty for a static check, which counts as one test.
  * @property {number} seconds The expected duration.
  */
@@ -49,6 +49,8 @@ const OWN_PROCESS =
   /\/(agent-stream|check-exec|check-redis|free-port|grpc-clients|private-apis|process-stall|schedule|stored-data)\.test/;
 /** Loading the product costs more CPU time than most files use, so they share a process up to this duration. */
 const SHARED_SECONDS = 60;
+/** A test that uses less than this share of a core runs in the idle lane. */
+const IDLE_CPU_SHARE = 0.15;
 /** Tests without a recorded duration get their own process, and start first. */
 const UNKNOWN_SECONDS = 3_600;
 
@@ -110,7 +112,7 @@ export function testParts({ files, folder, hasLongTests, recorded }) {
   /** @type {{ units: string[], lane: Part["lane"], seconds: number, kind: string }[]} */
   const groups = [];
   for (const unit of new Set(files.map(unitOf))) {
-    const lane = isSkipped(unit) ? "shared" : laneOf(unit);
+    const lane = isSkipped(unit) ? "shared" : laneOf(unit, recorded);
     // The wall time of a background part is mostly waiting.
     const seconds = isSkipped(unit)
       ? 0
@@ -134,12 +136,16 @@ export function testParts({ files, folder, hasLongTests, recorded }) {
   });
 }
 
-/** @param {string} unit @returns {Part["lane"]} */
-function laneOf(unit) {
+/** @param {string} unit @param {Durations} recorded @returns {Part["lane"]} */
+function laneOf(unit, recorded) {
   if (EXCLUSIVE.has(unit)) return "exclusive";
   if (unit.startsWith("test/") && readFileSync(join(ROOT, unit), "utf8").includes("support/browser.js"))
     return "browser";
-  return unit.startsWith("test/simulation/") ? "background" : "shared";
+  if (unit.startsWith("test/simulation/")) return "background";
+  const [seconds, cpuSeconds] = recorded[unit] ?? [0, 0];
+  return unit.startsWith("test/") && cpuSeconds > 0 && cpuSeconds < seconds * IDLE_CPU_SHARE
+    ? "idle"
+    : "shared";
 }
 
 /** @param {readonly string[]} files @param {(file: string) => boolean} isSkipped */

@@ -5,6 +5,7 @@
  * - exclusive: one at a time, before the shared lane.
  * - shared: tests that spend much of their time waiting for servers, several per core.
  * - browser: one at a time, in one of the places of the shared lane.
+ * - idle: tests that use almost no CPU time. One at a time, in addition to the shared lane.
  * - background: pure computation without deadlines. It runs at the lowest priority, on the CPU time that is left over.
  */
 import { availableParallelism } from "node:os";
@@ -40,6 +41,7 @@ export async function schedule(parts, { run, signal, installed, cores = availabl
     Promise.all([
       drain("browser", 1).then(() => drain("shared", 1)),
       drain("shared", SHARED_PER_CORE * cores - 1),
+      drain("idle", 1),
     ]);
   await drain("check", cores);
   await Promise.all([drain("background", cores), drain("exclusive", 1).then(drainServers)]);

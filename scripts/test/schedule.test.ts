@@ -66,3 +66,15 @@ test("browser parts run one at a time", async () => {
 
   assert.deepEqual(Object.fromEntries(started), { first: [], second: [] });
 });
+
+test("an idle part takes no place from the shared ones, and waits for exclusive and other idle parts", async () => {
+  const lanes = { stress: "exclusive", one: "shared", two: "shared", slow: "idle", next: "idle" } as const;
+
+  const started = await starts(lanes, { slow: 2, next: 1 });
+
+  const beside = (name: string) => started.get(name) ?? assert.fail(`${name} has not started`);
+  const overlaps = (left: string, right: string) =>
+    beside(left).includes(right) || beside(right).includes(left);
+  assert.ok(overlaps("slow", "one") && overlaps("slow", "two") && overlaps("one", "two"));
+  assert.ok(!overlaps("slow", "stress") && !overlaps("slow", "next"));
+});
