@@ -143,9 +143,7 @@ function laneOf(unit, recorded) {
     return "browser";
   if (unit.startsWith("test/simulation/")) return "background";
   const [seconds, cpuSeconds] = recorded[unit] ?? [0, 0];
-  return unit.startsWith("test/") && cpuSeconds > 0 && cpuSeconds < seconds * IDLE_CPU_SHARE
-    ? "idle"
-    : "shared";
+  return unit.startsWith("test/") && cpuSeconds < seconds * IDLE_CPU_SHARE ? "idle" : "shared";
 }
 
 /** @param {readonly string[]} files @param {(file: string) => boolean} isSkipped */
