@@ -268,6 +268,7 @@ const REGRESSIONS = {
   "such a primary shuts down while no majority runs": "5400878 --faults 3,5,7,11",
   "a primary crashes with its agent while its replicas are partitioned or stalled":
     "5402174 --wait-replicas 1 --no-setting-off --faults 2,5,6",
+  "the leader reaches neither the only server nor its host's coordinator after a restart": "5500060",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))

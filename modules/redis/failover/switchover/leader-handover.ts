@@ -128,8 +128,12 @@ function isWorthwhile(
 ): boolean {
   const { addr, agent, lastStatus } = server;
   // A single server needs a leader only to lift its fence. One on its own host would hide a blocked port.
+  // If the agent's reports are missing too, the fault is in this leader's link.
   if (view.servers.length < 2)
-    return lastStatus?.role === "fenced" || (others.length > 1 && !own.includes(addr));
+    return (
+      lastStatus?.role === "fenced" ||
+      (!own.includes(addr) && (others.length > 1 || !hasFreshReport(view, server)))
+    );
   // Unless the cluster or this server waits for a role, the successor must reach more servers.
   const reached = others[0]?.reached ?? [];
   const isUnsynced =
