@@ -163,7 +163,7 @@ export type ReplicationEvidence = {
   };
   /**
    * The primary closed the leader's connection and its replication links together, or has restarted behind a fence.
-   * A leader removes this when the server responds without a fence, and before it promotes that server again.
+   * A leader removes this when the server responds without a fence, before it promotes that server again, and at `failover: off`.
    */
   readonly isClosed?: true;
   /** When the leader found that the primary kept responding while its agent was silent. */

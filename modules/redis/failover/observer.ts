@@ -221,8 +221,9 @@ export class ClusterObserver {
     this.#tracker?.recordAttach(addr, status);
   }
 
-  /** Closes all connections. The next `refresh` opens them again. */
+  /** Closes all connections, and forgets that the primary has stopped. The next `refresh` opens them again. */
   disconnect(): void {
+    this.#tracker?.set("isClosed", undefined);
     for (const { probe } of this.#servers.values()) probe.driver.close();
     this.#servers.clear();
     this.#outsider.watch(undefined);

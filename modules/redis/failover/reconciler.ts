@@ -5,7 +5,7 @@ import { Wakeup } from "../../../common/async/wakeup.js";
 import { RepeatFilter } from "../../../common/logging/failure-log-throttle.js";
 import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import { failoverInProgress } from "../../../coordinator/state/failover/failovers.js";
-import type { FailoverRecord } from "../../../coordinator/state/failover/model.js";
+import type { FailoverRecord, ReplicationEvidence } from "../../../coordinator/state/failover/model.js";
 import { allows } from "../../../coordinator/state/features.js";
 import { isObserved, primaryRecord } from "../../../coordinator/state/failover/primary.js";
 import type { Requester } from "../../../coordinator/state/requests.js";
@@ -243,6 +243,7 @@ export class Reconciler {
     if (this.#isDormant()) {
       this.#observer.disconnect();
       [this.#problems, this.#isLogged] = [[], false];
+      await this.#withdrawClosure();
       return Infinity;
     }
     const deferredMs = await this.#awaitTurn();
@@ -332,10 +333,22 @@ export class Reconciler {
 
   async #commitEvidence(view: ClusterView, { keepsTerms = false } = {}): Promise<void> {
     const replication = this.#observer.evidenceToCommit(view, { keepsTerms });
+    if (replication !== null) await this.#noteEvidence(view.record?.id ?? "", replication);
+  }
+
+  /** While no leader watches the servers, an operator may start a stopped primary again. */
+  async #withdrawClosure(): Promise<void> {
+    const record = primaryRecord(this.#options.replica.state, this.#options.cluster);
+    if (record?.replication?.isClosed !== true) return;
+    const { isClosed: _isClosed, ...replication } = record.replication;
+    await this.#noteEvidence(record.id, replication);
+  }
+
+  async #noteEvidence(recordId: string, replication: ReplicationEvidence): Promise<void> {
     const { isLeader, term } = this.#options.log.leadership();
-    if (replication === null || !isLeader) return;
+    if (!isLeader) return;
     const stamp = allows(this.#options.replica.state, "unattendedFailover") ? { term } : {};
-    await this.#journal.note(view.record?.id ?? "", [], { replication, ...stamp });
+    await this.#journal.note(recordId, [], { replication, ...stamp });
   }
 
   /**

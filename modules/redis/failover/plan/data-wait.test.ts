@@ -67,6 +67,7 @@ test("the failover continues after the removal of a primary that had exited, but
   assert.equal(planned(replicas, { inProgress: failoverTo("c:1") }), "promote c:1");
   for (const waiting of [
     planned(replicas),
+    planned(replicas, { ...closed, mayBeRestored: true }),
     planned([replicas[0], aServer("c:1", null)], closed),
     planned([fenced("b:1", { offset: 100 })], {
       evidence: { ...recorded({ exclusion: "lagging" }).evidence, isClosed: true },

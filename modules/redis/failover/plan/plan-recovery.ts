@@ -5,11 +5,14 @@ import { formatUtcTime } from "../../../../common/text/time-format.js";
 import { hasUnrecordedPromotion, holdsAllOf } from "../../safety/history.js";
 import { andList } from "../../../../common/text/name-list.js";
 import { candidateOf, wasPromotedByUs } from "./candidates.js";
+import type { PrimaryCandidate } from "./candidates.js";
 import { dataWaitFor, isAwaited } from "./data-wait.js";
+import type { DataWait } from "./data-wait.js";
 import { doubtAbout } from "../datasets/confirmed-writes.js";
 import { hasCurrentId } from "../datasets/lineage.js";
 import { planPromotion } from "./plan-promotion.js";
 import { planProof } from "./plan-proof.js";
+import { isRecordedAsClosed } from "./presumption.js";
 import {
   agentExpectedUntilMs,
   diagnose,
@@ -24,6 +27,8 @@ import { nextRoleChangeMs } from "../role-changes.js";
 import { rankCandidates, successorOf } from "./succession.js";
 import { isLive, wait } from "../view.js";
 import type { ClusterView, FailoverAction, LiveServer, ServerView } from "../view.js";
+
+const NO_REPLICA = "and no replica is eligible for automatic failover";
 
 export function planRecovery(view: ClusterView, primary: ServerView): FailoverAction {
   if (isHeldByOperator(view, primary) && primary.status?.isLoading !== false) return wait("notManaged");
@@ -62,7 +67,7 @@ export function planAfterRemoval(view: ClusterView, reason: string): FailoverAct
   const { server } = best;
   const wasPromoted =
     server.abortedId !== undefined && hasUnrecordedPromotion(evidence?.history ?? [], server.status);
-  return evidence?.isClosed === true || inProgress?.to === server.addr || wasPromoted
+  return isRecordedAsClosed(view) || inProgress?.to === server.addr || wasPromoted
     ? planAutoPromotion(view, server, reason)
     : waitForOperator(view, reason);
 }
@@ -120,28 +125,39 @@ function planResume(view: ClusterView, primary: LiveServer): FailoverAction {
 
 /** The newest data wins, after a wait for missing servers that may bring newer data. */
 function planSuccession(view: ClusterView, primary: ServerView, reason: string): FailoverAction {
-  const { nowMs, wallMs } = view;
-  const noReplica = `${reason}, and no replica is eligible for automatic failover`;
   if (view.servers.some((server) => isAwaited(view, primary, server))) return { kind: "probeAgain" };
   const successor = successorOf(view);
-  if (successor === undefined) return waitForOperator(view, noReplica);
-  const { server: best, shortfall } = successor;
+  if (successor === undefined) return waitForOperator(view, `${reason}, ${NO_REPLICA}`);
+  const best = successor.server;
   const doubt = doubtAbout(view, best.addr);
   if (doubt !== null) return planProof(view, best, doubt, reason);
   const dataWait = dataWaitFor(view, primary, successor);
-  if (dataWait === null) return planAutoPromotion(view, best, reason + comparisonOf(primary, best));
-  const { untilMs } = dataWait;
-  const holders = andList(dataWait.missing.map(({ addr }) => addr));
+  return dataWait === null
+    ? planAutoPromotion(view, best, reason + comparisonOf(primary, best))
+    : planDataWait(view, successor, dataWait, reason);
+}
+
+/** Tells the operator what the failover waits for, and promotes the successor when the wait ends. */
+function planDataWait(
+  view: ClusterView,
+  { server: best, shortfall }: PrimaryCandidate,
+  { missing, untilMs }: DataWait,
+  reason: string,
+): FailoverAction {
+  const { nowMs, wallMs } = view;
+  const holders = andList(missing.map(({ addr }) => addr));
+  const isPrimaryMissing = missing.some((server) => server === view.primary);
+  if (untilMs === Infinity)
+    return waitForOperator(
+      view,
+      isPrimaryMissing
+        ? `${reason}, ${NO_REPLICA}`
+        : `${reason} and may have lost data that ${holders} still holds`,
+    );
   const risk = `${best.addr} ${shortfall?.text ?? "may lack the last writes"}`;
   const loss = `${risk}. Newer writes may remain on ${holders}. A server that returns with them is backed up`;
   const promotion = planAutoPromotion(view, best, `${reason}. ${loss}`);
   if (nowMs >= untilMs) return promotion;
-  const isPrimaryMissing = dataWait.missing.includes(primary);
-  if (untilMs === Infinity)
-    return waitForOperator(
-      view,
-      isPrimaryMissing ? noReplica : `${reason} and may have lost data that ${holders} still holds`,
-    );
   const lack = `${best.addr} ${shortfall?.isKnown === true ? "lacks" : "may lack"} writes`;
   // The operator must not wait for a promotion that the gate will never allow.
   if (

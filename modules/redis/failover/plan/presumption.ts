@@ -37,12 +37,17 @@ export function hasClosed(view: ClusterView, server: ServerView): boolean {
   const { status, lastStatus, failure, isClosedByServer, probedMs } = server;
   if (status !== null || isLinked(view, server) || !["refused", "silent"].includes(failure?.kind ?? ""))
     return false;
-  const isRecorded = server === view.primary && view.evidence?.isClosed === true && !view.mayBeRestored;
+  const isRecorded = server === view.primary && isRecordedAsClosed(view);
   if (isRecorded || hasRestartedFenced(view, server) || lastStatus?.isShuttingDown === true) return true;
   // If the links had ended long before, or never existed, refused connections must confirm the exit.
   const sinceMs = Math.max(...linkEndsMs(view)) - probedMs;
   const haveLinksEnded = sinceMs < -TIMING.absentMs ? isRefusing(server) : sinceMs <= TIMING.absentMs;
   return isClosedByServer === true && haveLinksEnded;
+}
+
+/** A restored record may predate a return of the primary. */
+export function isRecordedAsClosed({ evidence, mayBeRestored }: ClusterView): boolean {
+  return evidence?.isClosed === true && !mayBeRestored;
 }
 
 /** The primary was last seen as a new process behind a fence, which only a promotion lifts. */

@@ -161,3 +161,24 @@ scenario(
     assert.ok(!isRecordedAsStopped());
   },
 );
+
+scenario("a primary that an operator has started during failover: off is not taken for stopped", async () => {
+  const { world, servers } = await start();
+  world.agentOf(servers[0]).kill();
+  for (const redis of servers.toReversed()) redis.shutDown();
+  await runUntil(world, 100, () => primaryRecord(world.state, "cache").replication.isClosed === true);
+  world.configure({}, "off");
+  await world.run(1_000);
+
+  partition(world, servers[0].host);
+  servers[0].start();
+  for (const redis of servers.slice(1)) redis.start({ isFenced: true });
+  await world.run(10_000);
+  world.configure({}, "auto");
+  await world.run(60_000);
+
+  assert.deepEqual(
+    servers.map(({ takesWrites }) => takesWrites),
+    [true, false, false],
+  );
+});
