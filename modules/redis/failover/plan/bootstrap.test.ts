@@ -103,6 +103,11 @@ const UNDECIDED: readonly (readonly [what: string, nodes: readonly ServerView[],
   ["the primary restarted fenced from an old snapshot", [restartedAt(99), orphan], /newer data than a/],
   ["one is still loading", [primary("a"), LOADING], /data may be on b \(it is loading/],
   ["all replicate from an unknown server", [replica("a", "x"), replica("b", "x")], /they replicate from x$/],
+  [
+    "a fenced server lacks the data of a replica whose primary is no node",
+    [fenced("b", 9), orphan],
+    /they replicate from a$/,
+  ],
   ["all belong to a Redis Cluster", [SHARD], /No node reports the role of primary or replica/],
 ];
 

@@ -70,12 +70,7 @@ export function chooseFirstPrimary(found: readonly ServerView[]): FirstPrimary {
   if (candidate?.status.role === "fenced" && unavailable.length > 0) return waitingForNodes(unavailable);
   if (
     candidate?.status.role === "fenced" &&
-    ready.some(
-      ({ status }) =>
-        status.isLinkUp &&
-        serverAt({ servers }, status.source) === undefined &&
-        status.replicationId !== candidate.status.replicationId,
-    )
+    ready.some((server) => followsOutsider(server, candidate, servers))
   )
     return withoutPrimary(ready, unavailable);
   if (candidate !== undefined)
@@ -139,6 +134,14 @@ function isReplicaOf({ status }: LiveServer, primary: LiveServer): boolean {
     status.role === "replica" &&
     (status.source === primary.addr || status.replicationId === primary.status.replicationId)
   );
+}
+
+/** The replica's primary is no node, and is working or has left it with data that the candidate lacks. */
+function followsOutsider(server: LiveServer, candidate: LiveServer, servers: readonly ServerView[]): boolean {
+  const { role, source, isLinkUp } = server.status;
+  if (role !== "replica" || isReplicaOf(server, candidate) || serverAt({ servers }, source) !== undefined)
+    return false;
+  return isLinkUp || !holdsWritesOf(candidate, server);
 }
 
 /** A replica that has synced from a server which is fenced now may have confirmed writes that this server has lost. */
