@@ -63,7 +63,7 @@ const READ_COMMAND = /^(INFO|PING|CLIENT INFO|CONFIG GET)\b/;
  */
 export class RedisDriver {
   readonly addr: string;
-  readonly #options: DriverOptions;
+  #options: DriverOptions;
   #connection: RedisSocket | null = null;
   /** ACLs written for Sentinel allow only SLAVEOF, so the driver switches to it if REPLICAOF is denied. */
   #roleCommand: "REPLICAOF" | "SLAVEOF" = "REPLICAOF";
@@ -395,6 +395,14 @@ export class RedisDriver {
   async stopScript(): Promise<boolean> {
     const replies = await Promise.allSettled(["SCRIPT", "FUNCTION"].map((name) => this.#send(name, "KILL")));
     return replies.some(({ status }) => status === "fulfilled");
+  }
+
+  /** Closes the connection, so that the next one has these settings. A stalled server keeps it, for the commands that must wait in it. */
+  async reconfigure(checks: DriverOptions["checks"]): Promise<void> {
+    const connection = this.#connection;
+    this.#options = { ...this.#options, checks };
+    if (connection?.isOpen === true) await connection.send("PING", []).catch(ignore);
+    if (connection === this.#connection) this.disconnect();
   }
 
   /** Closes the connection. The next status opens a new one, and resolves the address again. */

@@ -1,6 +1,7 @@
 /** Connects `stepFencer` to one Redis server, its peers, the clock and the agent's stored state. */
 import { backoffMs } from "../../../common/async/backoff.js";
 import type { Clock } from "../../../common/async/clock.js";
+import type { CheckConfig } from "../../../common/config/checks/index.js";
 import { messageOf } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logging/logger.js";
 import { TIMING } from "../../../common/model/redis/failover-timing.js";
@@ -16,7 +17,6 @@ import {
   nextTickMs,
   startFencer,
   stepFencer,
-  withoutCommands,
 } from "../safety/fencer.js";
 import type {
   FenceReason,
@@ -62,7 +62,7 @@ export type FenceChange =
 export type FencerOptions = {
   readonly addr: string;
   readonly redis: Pick<LocalRedis, keyof LocalRedis>;
-  readonly upstream: Pick<UpstreamWatch, "follow" | "check" | "sighting" | "followed" | "onLiving" | "close">;
+  readonly upstream: Pick<UpstreamWatch, keyof UpstreamWatch>;
   readonly failsafe: Pick<Failsafe, "query" | "close">;
   readonly memory: FencingMemoryStore;
   readonly clock: Clock;
@@ -73,8 +73,6 @@ export type FencerOptions = {
   /** Called when the fencing report has changed, so that the leader gets it immediately. */
   readonly onChange: () => void;
   readonly onFenceChange: (change: FenceChange) => void;
-  /** The stopped runner whose connection settings have changed. Its permit continues, and expires on time. */
-  readonly previous?: FencerRunner | undefined;
   readonly firstLeaseMs?: number | undefined;
   /** How many servers the agent fences. Default: 1. */
   readonly serverCount?: () => number;
@@ -97,13 +95,11 @@ export class FencerRunner {
   #resume = (): void => undefined;
   #tick = { atMs: Infinity, cancel: (): void => undefined };
 
-  constructor({ previous, ...options }: FencerOptions) {
+  constructor(options: FencerOptions) {
+    const { addr, beat, clock, memory, firstLeaseMs } = options;
     this.#options = options;
-    this.#place = options.beat.takePlace();
-    this.#state =
-      previous === undefined
-        ? startFencer(options.addr, options.memory.read(), options.clock.monotonicMs(), options.firstLeaseMs)
-        : withoutCommands(previous.#state);
+    this.#place = beat.takePlace();
+    this.#state = startFencer(addr, memory.read(), clock.monotonicMs(), firstLeaseMs);
   }
 
   /** The process that the agent last reached. Empty if there is none. */
@@ -144,6 +140,14 @@ export class FencerRunner {
   /** The leader has just heard that these primary processes exist. */
   onLiving(runIds: ReadonlySet<string>): void {
     this.#options.upstream.onLiving(runIds);
+  }
+
+  /** Reconnects with the credentials and TLS settings of these checks. */
+  reconfigure(checks: readonly CheckConfig[]): void {
+    const { redis, upstream, failsafe } = this.#options;
+    failsafe.close();
+    upstream.reconfigure(checks);
+    void redis.reconfigure(checks).then(() => this.wake());
   }
 
   /** Triggers an immediate check of the server. */

@@ -15,21 +15,32 @@ import type { FencingMemory } from "../../../agent/stored-types.js";
 function fencersOf(memories: ReadonlyMap<string, FencingMemory> = new Map(), random = seededRandom(1)) {
   const clock = new VirtualClock();
   const open = new Set<string>();
-  const host = { canSave: true, peer: "local", runId: "", requests: 0 };
+  const host = { canSave: true, peer: "local", runId: "", requests: 0, stall: undefined };
+  const connections = [];
   const connect = (addr: string): RedisSocket => {
     open.add(addr);
     let role = "role:master";
+    const connection = { sent: [], isEnded: false };
+    const end = () => {
+      connection.isEnded = true;
+      open.delete(addr);
+    };
+    connections.push(connection);
     return {
       isOpen: true,
       get peer() {
         return host.peer;
       },
-      isEnded: false,
+      get isEnded() {
+        return connection.isEnded;
+      },
       password: undefined,
       open: async () => undefined,
-      destroy: () => void open.delete(addr),
-      abort: () => void open.delete(addr),
+      destroy: end,
+      abort: end,
       send: async (name, args) => {
+        connection.sent.push(name);
+        if (host.stall) await host.stall.promise;
         if (name === "REPLICAOF" && args[1] === "0")
           role = "role:slave\r\nmaster_host:127.0.0.1\r\nmaster_port:0";
         return name === "INFO" ? `run_id:${host.runId || `run of ${addr}`}\r\n${role}` : "OK";
@@ -59,7 +70,7 @@ function fencersOf(memories: ReadonlyMap<string, FencingMemory> = new Map(), ran
     const { askedAtMs } = fencers.leaseRequest();
     fencers.onLease(create(LeaseSchema, encodeLease({ askedAtMs, granted: [], refused: [], ...response })));
   };
-  return { clock, open, host, fencers, assign, respond };
+  return { clock, connections, open, host, fencers, assign, respond };
 }
 
 test("a server that is assigned while the agent stops is disconnected too", async () => {
@@ -186,6 +197,34 @@ test("a lease expires on time if the assignment is sent again or changed", async
     assert.equal(fencers.reports()[0].state, "fenced");
   }
 });
+
+for (const [what, change] of Object.entries({
+  "a new epoch": { epoch: 2 },
+  "a rename": { node: { cluster: "orders", addr: "a:1" } },
+  "changed checks": { checks: [{ type: "tcp", options: {} }] },
+}))
+  test(`commands still reach a stalled server after ${what}, and only new settings need a new connection`, async () => {
+    const { clock, connections, host, fencers, assign, respond } = fencersOf();
+    const node = { cluster: "cache", addr: "a:1" };
+    assign(node.addr);
+    await clock.advance(10);
+    respond({ granted: [node], terms: [{ node, id: "7", leaseMs: 5_000, watched: {} }] });
+    let resume;
+    host.stall = { promise: new Promise((resolve) => (resume = resolve)) };
+
+    fencers.assign([{ node, epoch: 1, clusterType: "redis", checks: [], guard: { others: [] }, ...change }]);
+    await clock.advance(6_000);
+
+    assert.equal(connections.length, 1);
+    assert.ok(connections[0].sent.includes("REPLICAOF") && !connections[0].isEnded);
+    resume();
+    await clock.advance(1_000);
+    assert.deepEqual(
+      connections.map(({ isEnded }) => isEnded),
+      "checks" in change ? [true, false] : [false],
+    );
+    fencers.close();
+  });
 
 test("a duplicate agent cedes only the servers that the other agent fences", async () => {
   const { clock, open, fencers, assign } = fencersOf();

@@ -43,9 +43,9 @@ const TIME_ORIGIN_MAX_MS = 2 ** 40;
 const FORMER_SERVERS_MAX = 100;
 
 type FencerEntry = {
-  readonly node: ScheduledNode;
+  /** The current assignment, whose cluster, epoch and checks can change. */
+  node: ScheduledNode;
   readonly fencer: FencerRunner;
-  readonly upstream: UpstreamWatch;
   readonly stopping: AbortController;
 };
 
@@ -101,14 +101,14 @@ export class Fencers {
     this.#assigned = wanted;
     for (const [key, entry] of new Map(this.#entries)) this.#reassign(key, entry);
     for (const [key, node] of wanted) {
-      const { fencer } = this.#entries.get(key) ?? this.#start(key, node);
+      const { fencer } = this.#entries.get(key) ?? this.#start(node);
       const guard = node.guard ?? node.observedGuard;
       fencer.handle({ kind: "assigned", others: guard?.peers ?? guard?.others ?? [] });
     }
     // A restart at a time without automatic failover is no reason for a fence when that is turned on again.
     for (const key of nodes.map(({ node }) => nodeKey(node)))
       if (!wanted.has(key) && (this.#memories.get(key)?.runId ?? "") !== "")
-        this.#memoryStoreFor(key).update({ runId: "" });
+        this.#remember(key, { runId: "" });
     const former = [...this.#memories.keys()].filter((key) => !this.#entries.has(key));
     for (const key of former.slice(0, -FORMER_SERVERS_MAX)) this.#memories.delete(key);
   }
@@ -226,23 +226,25 @@ export class Fencers {
     for (const { stopping } of this.#entries.values()) stopping.abort();
   }
 
-  /** Stops a fencer whose assignment has changed or ended, and starts its successor. */
-  #reassign(key: NodeKey, { node, fencer, upstream, stopping }: FencerEntry): void {
+  /** A fencer lasts as long as its server is assigned in the same mode, because a stalled server cannot be examined again. */
+  #reassign(key: NodeKey, entry: FencerEntry): void {
+    const { node, fencer, stopping } = entry;
     const nextKey = this.#assigned.has(key) ? key : (this.#renamedKey(node) ?? key);
     const next = this.#assigned.get(nextKey);
     const isSameMode = next !== undefined && (next.guard === undefined) === (node.guard === undefined);
-    const isSame = isSameMode && next.epoch === node.epoch && isDeepStrictEqual(next.checks, node.checks);
-    if (isSame && nextKey === key) return;
-    stopping.abort();
-    this.#entries.delete(key);
     // After a rename, the server is the same process, with the same permit and the same primary.
-    if (nextKey !== key) this.#memories.set(nextKey, this.#memoryStoreFor(key).read());
+    if (nextKey !== key) this.#memories.set(nextKey, this.#memoryOf(key));
     // Roles may change while the server is not fenced, and its terms would be outdated when it is assigned again.
     for (const each of new Set([key, nextKey]))
       if (each !== nextKey || !isSameMode)
-        this.#memoryStoreFor(each).update({ terms: undefined, isOnThisHost: undefined });
+        this.#remember(each, { terms: undefined, isOnThisHost: undefined });
     if (hasResumableFence(this.#memories.get(nextKey))) this.#savedFences.add(nextKey);
-    if (next !== undefined) this.#start(nextKey, next, isSameMode ? { fencer, upstream } : {});
+    this.#entries.delete(key);
+    if (!isSameMode) return stopping.abort();
+    entry.node = next;
+    this.#entries.set(nextKey, entry);
+    if (!isDeepStrictEqual(next.checks, node.checks)) fencer.reconfigure(next.checks);
+    if (nextKey !== key) this.#requestLeases();
   }
 
   /** The new key of a server that is now assigned in another cluster. */
@@ -267,37 +269,34 @@ export class Fencers {
     }
   }
 
-  #start(key: NodeKey, node: ScheduledNode, previous: Partial<FencerEntry> = {}): FencerEntry {
+  #start(node: ScheduledNode): FencerEntry {
     const { clock, logger, connect, findProcess } = this.#options;
     const { addr } = node.node;
-    const { checks } = node;
     const isObserved = node.guard === undefined;
-    const memory = this.#memoryStoreFor(key);
+    const assigned = { node, stopping: new AbortController() };
+    const memory = this.#memoryStoreFor(() => nodeKey(assigned.node.node));
     const driverFor = (peer: string, onLoss = (): void => undefined): RedisDriver =>
       new RedisDriver({
         addr: peer,
-        checks,
+        checks: assigned.node.checks,
         clock,
         connect,
         onLoss,
         timeoutMs: TIMING.commandMs,
-        routes: () => ({ [addr]: addr, ...this.#assigned.get(key)?.guard?.routes }),
+        routes: () => ({ [addr]: addr, ...assigned.node.guard?.routes }),
         isDryRun: isObserved,
       });
-    const upstream: UpstreamWatch = new UpstreamWatch(
-      {
-        memory,
-        connect: driverFor,
-        clock,
-        beat: this.#beat,
-        detach: (primary, options) => fencer.detachFrom(primary, options),
-        onReturn: (primary) => {
-          // A leader reconfigures replicas itself, and may rely on one staying detached.
-          if (!this.#hasLeader) void fencer.reattachTo(primary);
-        },
+    const upstream: UpstreamWatch = new UpstreamWatch({
+      memory,
+      connect: driverFor,
+      clock,
+      beat: this.#beat,
+      detach: (primary, options) => fencer.detachFrom(primary, options),
+      onReturn: (primary) => {
+        // A leader reconfigures replicas itself, and may rely on one staying detached.
+        if (!this.#hasLeader) void fencer.reattachTo(primary);
       },
-      previous.upstream,
-    );
+    });
     const fencer: FencerRunner = new FencerRunner({
       addr,
       clock,
@@ -307,7 +306,7 @@ export class Fencers {
       isObserved,
       redis: new (isObserved ? DryRunRedis : LocalRedis)({
         addr,
-        checks,
+        checks: node.checks,
         clock,
         connect,
         findProcess,
@@ -318,33 +317,37 @@ export class Fencers {
       failsafe: new Failsafe(clock, driverFor),
       serverCount: () => this.#entries.size,
       onChange: this.#requestLeases,
-      previous: previous.fencer,
       firstLeaseMs: node.guard?.firstLeaseMs,
-      onFenceChange: (change) => this.#options.onFenceChange?.(node.node, change, isObserved),
+      onFenceChange: (change) => this.#options.onFenceChange?.(assigned.node.node, change, isObserved),
     });
-    const entry = { node, fencer, upstream, stopping: new AbortController() };
-    this.#entries.set(key, entry);
+    const entry = Object.assign(assigned, { fencer });
+    this.#entries.set(nodeKey(node.node), entry);
     this.#work.wake();
     void fencer.run(entry.stopping.signal);
     this.#requestLeases();
     return entry;
   }
 
-  #memoryStoreFor(key: NodeKey): FencingMemoryStore {
-    const read = (): FencingMemory => this.#memories.get(key) ?? { runId: "" };
+  #memoryStoreFor(key: () => NodeKey): FencingMemoryStore {
     return {
-      read,
-      update: (change) => {
-        this.#memories.set(key, { ...read(), ...change });
-        if (hasResumableFence(read())) this.#savedFences.add(key);
-        void this.#save();
-      },
-      mayHaveSavedFence: () => this.#savedFences.has(key),
+      read: () => this.#memoryOf(key()),
+      update: (change) => this.#remember(key(), change),
+      mayHaveSavedFence: () => this.#savedFences.has(key()),
       savedTermsId: () => {
-        const id = read().terms?.id ?? "";
-        return id === this.#saved.get(key)?.terms?.id ? id : "";
+        const id = this.#memoryOf(key()).terms?.id ?? "";
+        return id === this.#saved.get(key())?.terms?.id ? id : "";
       },
     };
+  }
+
+  #memoryOf(key: NodeKey): FencingMemory {
+    return this.#memories.get(key) ?? { runId: "" };
+  }
+
+  #remember(key: NodeKey, change: Partial<FencingMemory>): void {
+    this.#memories.set(key, { ...this.#memoryOf(key), ...change });
+    if (hasResumableFence(this.#memoryOf(key))) this.#savedFences.add(key);
+    void this.#save();
   }
 
   async #save(): Promise<void> {

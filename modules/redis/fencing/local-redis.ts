@@ -241,6 +241,12 @@ export class LocalRedis {
     }
   }
 
+  async reconfigure(checks: DriverOptions["checks"]): Promise<void> {
+    await this.#driver.reconfigure(checks);
+    // Another user has other rights.
+    this.#lastInspection.atMs = Number.NEGATIVE_INFINITY;
+  }
+
   close(): void {
     this.#driver.close();
   }

@@ -7,14 +7,14 @@ import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import { FOLLOWED_IDS_MAX } from "../../../common/model/redis/lease.js";
 import type { FencingReport } from "../../../common/model/redis/lease.js";
 import { driverCause } from "../client/driver.js";
-import type { RedisDriver } from "../client/driver.js";
+import type { DriverOptions, RedisDriver } from "../client/driver.js";
 import { isHangUp, isConnectionRefused } from "../../../common/redis/resp/connection-error.js";
 import { holdsAllOf } from "../safety/history.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
 import type { Beat } from "./beat.js";
 import type { FencingMemoryStore } from "./memory.js";
 
-type Upstream = Pick<RedisDriver, "addr" | "status" | "sample" | "isAccepted" | "close">;
+type Upstream = Pick<RedisDriver, "addr" | "status" | "sample" | "isAccepted" | "reconfigure" | "close">;
 
 export type UpstreamWatchOptions = {
   readonly connect: (addr: string, onLoss: () => void) => Upstream;
@@ -41,12 +41,10 @@ export class UpstreamWatch {
   #livingMs = 0;
   /** The last poll has failed, so the silence is not a stall of this agent. */
   #hasFailed = false;
-  #sighting: { readonly runId: string; readonly offset: number; readonly atMs: number } | null;
+  #sighting: { readonly runId: string; readonly offset: number; readonly atMs: number } | null = null;
 
-  /** @param previous The closed watch of the same server. A primary that is lost cannot be seen again. */
-  constructor(options: UpstreamWatchOptions, previous?: UpstreamWatch) {
+  constructor(options: UpstreamWatchOptions) {
     this.#options = options;
-    this.#sighting = previous === undefined ? null : previous.#sighting;
   }
 
   /** Polls the primary that the local server replicates from. Call it with every status of that server. */
@@ -108,6 +106,10 @@ export class UpstreamWatch {
   followed(): FencingReport["followed"] {
     const { followed } = this.#options.memory.read();
     return (followed?.replicationIds.length ?? 0) > 1 ? followed : undefined;
+  }
+
+  reconfigure(checks: DriverOptions["checks"]): void {
+    void this.#driver?.reconfigure(checks);
   }
 
   close(): void {

@@ -66,12 +66,6 @@ function awaitRenewal(state: FencerState, nowMs: number, graceMs: number): Fence
   return allow(allow(state, "graceUntilMs", nowMs + graceMs), "holdUntilMs", nowMs + TIMING.absentMs);
 }
 
-/** The state after the connection to the server was closed, when no reply to a command can arrive any more. */
-export function withoutCommands(state: FencerState): FencerState {
-  const { phase } = state;
-  return "isInFlight" in phase ? { ...state, phase: { ...phase, isInFlight: false } } : state;
-}
-
 export function stepFencer(state: FencerState, event: FencerEvent, nowMs: number): FencerStep {
   switch (event.kind) {
     case "assigned":

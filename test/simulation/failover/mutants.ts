@@ -63,7 +63,7 @@ export const MUTANTS: readonly Mutant[] = [
   [
     "an agent acknowledges terms before they are durable",
     `${FENCING}/fencers.ts`,
-    "id === this.#saved.get(key)?.terms?.id",
+    "id === this.#saved.get(key())?.terms?.id",
     "true",
   ],
   [
