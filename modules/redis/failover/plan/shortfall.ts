@@ -73,9 +73,14 @@ function unobservedShortfall(
 /** The writes up to this offset precede what a leader has sampled, so a replica may have lacked them for longer than `max_lag`. */
 function undatedOffset(view: ClusterView, addr: string): number {
   const { lastSeen, replicas, history } = view.evidence ?? {};
-  // The first sample of an isolated primary may include writes that no replica could receive.
-  if (lastSeen !== undefined) return view.primary?.isolation === undefined ? (lastSeen.firstOffset ?? 0) : 0;
-  const behindMs = (lastWriteWallMs(view) ?? 0) - (replicas?.[addr]?.behindSinceMs ?? Infinity);
+  const behindSinceMs = replicas?.[addr]?.behindSinceMs ?? Infinity;
+  if (lastSeen !== undefined) {
+    // An isolation shows only after a moment, in which the samples include writes that no replica could receive.
+    const wasCutOff =
+      view.primary?.isolation !== undefined && lastSeen.atMs - behindSinceMs < TIMING.absentMs;
+    return wasCutOff ? 0 : (lastSeen.firstOffset ?? 0);
+  }
+  const behindMs = (lastWriteWallMs(view) ?? 0) - behindSinceMs;
   return behindMs > view.policy.maxLagMs ? (history?.[1]?.endOffset ?? 0) : 0;
 }
 
