@@ -162,10 +162,10 @@ export type ReplicationEvidence = {
     readonly aofBytes?: number;
   };
   /**
-   * The primary closed the leader's connection and its replication links together, or has restarted behind a fence.
+   * `closed`: the primary closed the leader's connection and its replication links together. `restarted`: it has restarted behind a fence.
    * A leader removes this when the server responds without a fence, before it promotes that server again, and at `failover: off`.
    */
-  readonly isClosed?: true;
+  readonly stopped?: "closed" | "restarted";
   /** When the leader found that the primary kept responding while its agent was silent. */
   readonly agentAbsentAtMs?: number;
 };

@@ -30,7 +30,7 @@ import { nextTerms } from "./leases/lease-terms.js";
 import type { Leases } from "./leases/leases.js";
 import { isServing } from "./plan/primary-health.js";
 import { OutsiderWatch } from "./watches/outsider.js";
-import { hasClosed, hasRestartedFenced } from "./plan/presumption.js";
+import { stopOf } from "./plan/presumption.js";
 import { Probe } from "./probe.js";
 import { cooldownUntilMs, formerPrimary, mayPredateRestore, recordElsewhere, recordsOf } from "./records.js";
 import { RosterTracker } from "./leases/roster-tracker.js";
@@ -223,7 +223,7 @@ export class ClusterObserver {
 
   /** Closes all connections, and forgets that the primary has stopped. The next `refresh` opens them again. */
   disconnect(): void {
-    this.#tracker?.set("isClosed", undefined);
+    this.#tracker?.set("stopped", undefined);
     for (const { probe } of this.#servers.values()) probe.driver.close();
     this.#servers.clear();
     this.#outsider.watch(undefined);
@@ -288,9 +288,7 @@ export class ClusterObserver {
       return { ...view, evidence: tracker.evidence, strangers };
     }
     tracker.recordPrimaryLoss(policy);
-    // Without automatic failover, the operator may lift the fence.
-    const staysFenced = view.mode === "auto" && primary.status !== null && hasRestartedFenced(view, primary);
-    tracker.set("isClosed", staysFenced || hasClosed(view, primary) || undefined);
+    tracker.set("stopped", stopOf(view, primary));
     tracker.forgetOverwritten(servers);
     return { ...view, evidence: tracker.evidence };
   }

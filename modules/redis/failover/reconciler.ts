@@ -243,7 +243,7 @@ export class Reconciler {
     if (this.#isDormant()) {
       this.#observer.disconnect();
       [this.#problems, this.#isLogged] = [[], false];
-      await this.#withdrawClosure();
+      await this.#withdrawStop();
       return Infinity;
     }
     const deferredMs = await this.#awaitTurn();
@@ -337,10 +337,10 @@ export class Reconciler {
   }
 
   /** While no leader watches the servers, an operator may start a stopped primary again. */
-  async #withdrawClosure(): Promise<void> {
+  async #withdrawStop(): Promise<void> {
     const record = primaryRecord(this.#options.replica.state, this.#options.cluster);
-    if (record?.replication?.isClosed !== true) return;
-    const { isClosed: _isClosed, ...replication } = record.replication;
+    if (record?.replication?.stopped === undefined) return;
+    const { stopped: _stopped, ...replication } = record.replication;
     await this.#noteEvidence(record.id, replication);
   }
 
@@ -384,7 +384,7 @@ export class Reconciler {
       await Promise.all([
         replica.readBarrier(),
         action.kind === "attach" && this.#commitAttach(view, action.addrs),
-        // The next leader must not rely on `isClosed` once the same server may accept writes again.
+        // The next leader must not rely on `stopped` once the same server may accept writes again.
         action.kind === "promote" && isReopened(view, action.addr) && this.#commitEvidence(view),
       ]);
       if (!isRecent(view.nowMs)) this.#confirmed = { steps, atMs: clock.monotonicMs() };
@@ -444,7 +444,7 @@ function hasServingPrimary(view: ClusterView): boolean {
 }
 
 function isReopened({ record }: ClusterView, addr: string): boolean {
-  return record?.to === addr && record.replication?.isClosed === true;
+  return record?.to === addr && record.replication?.stopped !== undefined;
 }
 
 /** The problems that do not depend on the plan. */

@@ -269,6 +269,9 @@ const REGRESSIONS = {
   "a primary crashes with its agent while its replicas are partitioned or stalled":
     "5402174 --wait-replicas 1 --no-setting-off --faults 2,5,6",
   "the leader reaches neither the only server nor its host's coordinator after a restart": "5500060",
+  "the nodes change while a replica that flushes before a sync is stalled": "5600525 --faults 2,6,7",
+  "a primary restarts fenced with its agent, and is lost under the next leader": "5500363",
+  "a replica has lagged since before the last election when the primary's port is blocked": "5601088",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))

@@ -12,7 +12,7 @@ import { doubtAbout } from "../datasets/confirmed-writes.js";
 import { hasCurrentId } from "../datasets/lineage.js";
 import { planPromotion } from "./plan-promotion.js";
 import { planProof } from "./plan-proof.js";
-import { isRecordedAsClosed } from "./presumption.js";
+import { recordedStop } from "./presumption.js";
 import {
   agentExpectedUntilMs,
   diagnose,
@@ -67,7 +67,7 @@ export function planAfterRemoval(view: ClusterView, reason: string): FailoverAct
   const { server } = best;
   const wasPromoted =
     server.abortedId !== undefined && hasUnrecordedPromotion(evidence?.history ?? [], server.status);
-  return isRecordedAsClosed(view) || inProgress?.to === server.addr || wasPromoted
+  return recordedStop(view) !== undefined || inProgress?.to === server.addr || wasPromoted
     ? planAutoPromotion(view, server, reason)
     : waitForOperator(view, reason);
 }

@@ -1,6 +1,7 @@
 /** When a silent server that no agent can fence is presumed dead. Pure. */
 import { CONFIG_DEFAULTS } from "../../../../common/config/defaults.js";
 import { TIMING } from "../../../../common/model/redis/failover-timing.js";
+import type { ReplicationEvidence } from "../../../../coordinator/state/failover/model.js";
 import { isLive } from "../view.js";
 import type { ClusterView, ServerView } from "../view.js";
 
@@ -37,7 +38,7 @@ export function hasClosed(view: ClusterView, server: ServerView): boolean {
   const { status, lastStatus, failure, isClosedByServer, probedMs } = server;
   if (status !== null || isLinked(view, server) || !["refused", "silent"].includes(failure?.kind ?? ""))
     return false;
-  const isRecorded = server === view.primary && isRecordedAsClosed(view);
+  const isRecorded = server === view.primary && recordedStop(view) !== undefined;
   if (isRecorded || hasRestartedFenced(view, server) || lastStatus?.isShuttingDown === true) return true;
   // If the links had ended long before, or never existed, refused connections must confirm the exit.
   const sinceMs = Math.max(...linkEndsMs(view)) - probedMs;
@@ -46,15 +47,25 @@ export function hasClosed(view: ClusterView, server: ServerView): boolean {
 }
 
 /** A restored record may predate a return of the primary. */
-export function isRecordedAsClosed({ evidence, mayBeRestored }: ClusterView): boolean {
-  return evidence?.isClosed === true && !mayBeRestored;
+export function recordedStop({ evidence, mayBeRestored }: ClusterView): ReplicationEvidence["stopped"] {
+  return mayBeRestored ? undefined : evidence?.stopped;
+}
+
+/** What the next leader has to know about a primary that does not serve. */
+export function stopOf(view: ClusterView, primary: ServerView): ReplicationEvidence["stopped"] {
+  const isClosed = hasClosed(view, primary);
+  // Without automatic failover, the operator may lift the fence.
+  const staysFenced = view.mode === "auto" && hasRestartedFenced(view, primary);
+  if (staysFenced && (isClosed || primary.status !== null)) return "restarted";
+  return isClosed ? "closed" : undefined;
 }
 
 /** The primary was last seen as a new process behind a fence, which only a promotion lifts. */
 export function hasRestartedFenced(view: ClusterView, server: ServerView): boolean {
   const { addr, lastStatus, abortedId } = server;
   if (server !== view.primary || view.inProgress?.to === addr || abortedId !== undefined) return false;
-  return lastStatus?.role === "fenced" && lastStatus.runId !== (view.evidence?.runId ?? lastStatus.runId);
+  if (lastStatus === undefined) return recordedStop(view) === "restarted";
+  return lastStatus.role === "fenced" && lastStatus.runId !== (view.evidence?.runId ?? lastStatus.runId);
 }
 
 /**
