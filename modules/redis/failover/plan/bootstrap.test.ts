@@ -106,7 +106,12 @@ const UNDECIDED: readonly (readonly [what: string, nodes: readonly ServerView[],
   [
     "a fenced server lacks the data of a replica whose primary is no node",
     [fenced("b", 9), orphan],
-    /they replicate from a$/,
+    /the replica c may hold newer data than b/,
+  ],
+  [
+    "a fenced server lacks the data of a replica whose primary has restarted empty",
+    [fenced("a"), fenced("b", 9), orphan],
+    /the replica c may hold newer data than b/,
   ],
   ["all belong to a Redis Cluster", [SHARD], /No node reports the role of primary or replica/],
 ];

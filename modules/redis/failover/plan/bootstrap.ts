@@ -59,7 +59,9 @@ export function chooseFirstPrimary(found: readonly ServerView[]): FirstPrimary {
     ready.find(
       (server) =>
         isAheadOfFenced(server, candidate) ||
-        (!hasReplica(candidate) && hasLostPrimary(server, unavailable) && !holdsWritesOf(candidate, server)),
+        (((!hasReplica(candidate) && hasLostPrimary(server, unavailable)) ||
+          isOrphanBeside(server, candidate)) &&
+          !holdsWritesOf(candidate, server)),
     );
   if (newerReplica !== undefined)
     return undecided(
@@ -70,7 +72,12 @@ export function chooseFirstPrimary(found: readonly ServerView[]): FirstPrimary {
   if (candidate?.status.role === "fenced" && unavailable.length > 0) return waitingForNodes(unavailable);
   if (
     candidate?.status.role === "fenced" &&
-    ready.some((server) => followsOutsider(server, candidate, servers))
+    ready.some(
+      ({ status }) =>
+        status.isLinkUp &&
+        serverAt({ servers }, status.source) === undefined &&
+        status.replicationId !== candidate.status.replicationId,
+    )
   )
     return withoutPrimary(ready, unavailable);
   if (candidate !== undefined)
@@ -136,14 +143,6 @@ function isReplicaOf({ status }: LiveServer, primary: LiveServer): boolean {
   );
 }
 
-/** The replica's primary is no node, and is working or has left it with data that the candidate lacks. */
-function followsOutsider(server: LiveServer, candidate: LiveServer, servers: readonly ServerView[]): boolean {
-  const { role, source, isLinkUp } = server.status;
-  if (role !== "replica" || isReplicaOf(server, candidate) || serverAt({ servers }, source) !== undefined)
-    return false;
-  return isLinkUp || !holdsWritesOf(candidate, server);
-}
-
 /** A replica that has synced from a server which is fenced now may have confirmed writes that this server has lost. */
 function isAheadOfFenced({ status }: LiveServer, { addr, status: fenced }: LiveServer): boolean {
   if (fenced.role !== "fenced" || status.keys === 0) return false;
@@ -156,6 +155,14 @@ function isAheadOfFenced({ status }: LiveServer, { addr, status: fenced }: LiveS
 function hasLostPrimary({ status }: LiveServer, unavailable: readonly ServerView[]): boolean {
   return (
     status.role === "replica" && unavailable.some(({ addr }) => addr === status.source || !status.isLinkUp)
+  );
+}
+
+/** A disconnected replica of another server has the same claim as a fenced one. */
+function isOrphanBeside(server: LiveServer, candidate: LiveServer): boolean {
+  const { role, isLinkUp } = server.status;
+  return (
+    candidate.status.role === "fenced" && role === "replica" && !isLinkUp && !isReplicaOf(server, candidate)
   );
 }
 
