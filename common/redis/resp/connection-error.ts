@@ -28,6 +28,10 @@ export function isConnectionRefused(thrown: unknown): boolean {
   return thrown instanceof ConnectionError && codeOf(thrown) === "ECONNREFUSED";
 }
 
+export function isTimeout(thrown: unknown): boolean {
+  return thrown instanceof ConnectionError && codeOf(thrown) === "ETIMEDOUT";
+}
+
 function codeOf({ cause }: ConnectionError): string {
   return (cause as NodeJS.ErrnoException | undefined)?.code ?? "";
 }

@@ -3,6 +3,7 @@ import type { Clock } from "../../../common/async/clock.js";
 import type { CheckConfig } from "../../../common/config/checks/index.js";
 import { ClusterduckError, causedBy, messageOf } from "../../../common/errors.js";
 import { parseAddress } from "../../../common/model/address.js";
+import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import { ConfigRewrites } from "./config-rewrites.js";
 import { endpointLoader, isSameRedisUser } from "../../../common/redis/endpoint.js";
 import { parseInfo } from "../../../common/redis/info-text.js";
@@ -68,6 +69,7 @@ export class RedisDriver {
   /** ACLs written for Sentinel allow only SLAVEOF, so the driver switches to it if REPLICAOF is denied. */
   #roleCommand: "REPLICAOF" | "SLAVEOF" = "REPLICAOF";
   #isClosed = false;
+  #requestsInFlight = 0;
   /** The connection that delivered the last status. */
   #lastServed: RedisSocket | null = null;
   /** Continues the last status of the current connection. */
@@ -397,11 +399,15 @@ export class RedisDriver {
     return replies.some(({ status }) => status === "fulfilled");
   }
 
-  /** Closes the connection, so that the next one has these settings. A stalled server keeps it, for the commands that must wait in it. */
+  /** Closes the connection once it is idle, so that the next one has these settings. Until then, commands still reach a stalled server. */
   async reconfigure(checks: DriverOptions["checks"]): Promise<void> {
     const connection = this.#connection;
     this.#options = { ...this.#options, checks };
-    if (connection?.isOpen === true) await connection.send("PING", []).catch(ignore);
+    do {
+      if (connection?.isOpen === true) await this.ping().catch(ignore);
+      // The next command of an operation follows the last reply before any timer.
+      await this.#options.clock.sleep(TIMING.instantMs);
+    } while (connection === this.#connection && connection?.isOpen === true && this.#requestsInFlight > 0);
     if (connection === this.#connection) this.disconnect();
   }
 
@@ -484,11 +490,13 @@ export class RedisDriver {
         : clock[timer](timeoutMs, () =>
             this.#end(connection, new ConnectionError("socket", `no response within ${timeoutMs} ms`)),
           );
+    this.#requestsInFlight++;
     try {
       return await send(connection);
     } catch (thrown) {
       throw this.#wrapError(thrown, command);
     } finally {
+      this.#requestsInFlight--;
       cancel();
     }
   }

@@ -91,6 +91,48 @@ test("an exit is reported while the next connection hangs, unless the agent has 
   }
 });
 
+test("an agent whose files or certificates fail cannot fence, unlike one whose server is stalled", async () => {
+  const failure = (code) => new ConnectionError("socket", code, { code });
+  for (const [error, peer, isUnable] of [
+    [new Error("Cannot read password_file"), null, true],
+    [failure("SELF_SIGNED_CERT_IN_CHAIN"), "local", true],
+    [failure("ETIMEDOUT"), "local", false],
+    [failure("EAI_AGAIN"), null, false],
+    [new ReplyError("BUSY Redis is busy running a script"), "local", false],
+  ]) {
+    let reply = () => Promise.resolve("role:master\r\nrun_id:run");
+    const { redis, clock, socket } = await connected(() => reply());
+    socket.peer = peer;
+    reply = async () => {
+      throw error;
+    };
+
+    await assert.rejects(redis.status());
+    await clock.advance(2_000);
+
+    assert.equal(redis.obstacle !== null, isUnable, error.message);
+  }
+});
+
+test("new settings do not close the connection before a fence has disconnected the clients", async () => {
+  const sent = [];
+  const { redis, clock, socket } = await connected(async (name, [first], time) => {
+    if (name === "INFO") return "role:master\r\nrun_id:run";
+    sent.push(`${name} ${first}`);
+    if (name !== "CONFIG") await time.sleep(1_000);
+    return "OK";
+  });
+  socket.destroy = () => void sent.push("closed");
+  await clock.advance(5_000);
+
+  void redis.reconfigure([]);
+  void redis.fence(false);
+  await clock.advance(10_000);
+
+  assert.ok(sent.includes("CLIENT KILL"));
+  assert.equal(sent.at(-1), "closed");
+});
+
 /** A server whose first CONFIG SET fails with `error`. */
 async function writableReplica(error: Error) {
   const settings: string[] = [];

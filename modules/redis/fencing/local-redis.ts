@@ -13,7 +13,12 @@ import { commandCounts, numberOf } from "../../../common/redis/info-text.js";
 import type { InfoFields } from "../../../common/redis/info-text.js";
 import { findRedisProcess, guessRedisProcess } from "../../../common/redis/find-process.js";
 import type { RedisProcess } from "../../../common/redis/process-activity.js";
-import { isHangUp, isConnectionRefused } from "../../../common/redis/resp/connection-error.js";
+import {
+  ConnectionError,
+  isHangUp,
+  isConnectionRefused,
+  isTimeout,
+} from "../../../common/redis/resp/connection-error.js";
 import { FLUSHING_LOADS } from "../safety/history.js";
 import { outlineOf } from "../client/sampler.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
@@ -21,8 +26,8 @@ import type { FencingMemoryStore } from "./memory.js";
 
 const OBSTACLES = {
   connection: {
-    message: "Redis runs, but refuses or closes the agent's connections",
-    hint: "Check maxclients and the firewall of this host",
+    message: "Redis runs, but the agent cannot connect to it",
+    hint: "Check maxclients, the firewall of this host, and the TLS and password files of the health check",
   },
   role: { message: "Redis denies REPLICAOF and SLAVEOF", hint: ACL_HINT },
   readOnly: { message: 'replica-read-only is "no", and Redis denies CONFIG SET', hint: ACL_HINT },
@@ -62,7 +67,7 @@ export class LocalRedis {
   #stalledMs = Number.NEGATIVE_INFINITY;
   #isDetachQueued = false;
   #flushesBeforeSync = false;
-  /** Since when the running server has refused or closed the agent's connections. */
+  /** Since when the agent has failed to connect to the running server. */
   #lockedOutSinceMs = Infinity;
   #busyAtMs = Number.NEGATIVE_INFINITY;
   #renewals: SeenRenewals = new Map();
@@ -243,7 +248,7 @@ export class LocalRedis {
 
   async reconfigure(checks: DriverOptions["checks"]): Promise<void> {
     await this.#driver.reconfigure(checks);
-    // Another user has other rights.
+    // The new user may have other ACL rights, so the next status checks them.
     this.#lastInspection.atMs = Number.NEGATIVE_INFINITY;
   }
 
@@ -281,15 +286,18 @@ export class LocalRedis {
 
   #onFailure(thrown: unknown): void {
     const nowMs = this.#clock.monotonicMs();
-    const isRefused = isConnectionRefused(driverCause(thrown));
+    const cause = driverCause(thrown);
+    const isRefused = isConnectionRefused(cause);
     this.#isResponding = false;
     // An error reply comes from a running server, which may be a new process.
     this.#hasSuccessor = replyErrorOf(thrown) !== "" && this.#process?.hasExited?.() === true;
     this.#hasExited =
       replyErrorOf(thrown) === "" &&
       ((this.#hasExited && isRefused) || (this.#process?.hasExited?.() ?? isRefused));
-    // A TLS server that has reached maxclients closes new connections, and a firewall refuses them.
-    const isLockedOut = !this.#hasExited && (isRefused || isHangUp(driverCause(thrown)));
+    // A stalled server or a failed lookup is no lockout. A firewall, maxclients, a wrong certificate and a missing file are.
+    const isUnreached = cause instanceof ConnectionError && (this.#driver.peer === null || isTimeout(cause));
+    const isRejected = isRefused || isHangUp(cause) || (replyErrorOf(thrown) === "" && !isUnreached);
+    const isLockedOut = !this.#hasExited && isRejected;
     this.#lockedOutSinceMs = isLockedOut ? Math.min(this.#lockedOutSinceMs, nowMs) : Infinity;
     if (replyErrorOf(thrown).startsWith("BUSY")) this.#busyAtMs = nowMs;
   }

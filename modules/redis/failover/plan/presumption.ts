@@ -51,7 +51,7 @@ export function recordedStop({ evidence, mayBeRestored }: ClusterView): Replicat
   return mayBeRestored ? undefined : evidence?.stopped;
 }
 
-/** What the next leader has to know about a primary that does not serve. */
+/** How the primary has stopped, to be recorded for the next leader. Undefined if it may still run. */
 export function stopOf(view: ClusterView, primary: ServerView): ReplicationEvidence["stopped"] {
   const isClosed = hasClosed(view, primary);
   // Without automatic failover, the operator may lift the fence.

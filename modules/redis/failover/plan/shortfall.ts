@@ -75,10 +75,10 @@ function undatedOffset(view: ClusterView, addr: string): number {
   const { lastSeen, replicas, history } = view.evidence ?? {};
   const behindSinceMs = replicas?.[addr]?.behindSinceMs ?? Infinity;
   if (lastSeen !== undefined) {
-    // An isolation shows only after a moment, in which the samples include writes that no replica could receive.
-    const wasCutOff =
+    // The leader suspects an isolation within `absentMs`, and until then samples writes that no replica can receive.
+    const fellBehindInIsolation =
       view.primary?.isolation !== undefined && lastSeen.atMs - behindSinceMs < TIMING.absentMs;
-    return wasCutOff ? 0 : (lastSeen.firstOffset ?? 0);
+    return fellBehindInIsolation ? 0 : (lastSeen.firstOffset ?? 0);
   }
   const behindMs = (lastWriteWallMs(view) ?? 0) - behindSinceMs;
   return behindMs > view.policy.maxLagMs ? (history?.[1]?.endOffset ?? 0) : 0;
