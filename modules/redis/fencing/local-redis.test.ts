@@ -93,19 +93,17 @@ test("an exit is reported while the next connection hangs, unless the agent has 
 
 test("an agent whose files or certificates fail cannot fence, unlike one whose server is stalled", async () => {
   const failure = (code) => new ConnectionError("socket", code, { code });
-  for (const [error, peer, isUnable] of [
-    [new Error("Cannot read password_file"), null, true],
-    [failure("SELF_SIGNED_CERT_IN_CHAIN"), "local", true],
-    [failure("ETIMEDOUT"), "local", false],
-    [failure("EAI_AGAIN"), null, false],
-    [new ReplyError("BUSY Redis is busy running a script"), "local", false],
+  for (const { error, peer = null, isUnable = false } of [
+    { error: new Error("Cannot read password_file"), isUnable: true },
+    { error: failure("SELF_SIGNED_CERT_IN_CHAIN"), peer: "local", isUnable: true },
+    { error: failure("ETIMEDOUT"), peer: "local" },
+    { error: failure("EAI_AGAIN") },
+    { error: new ReplyError("BUSY Redis is busy running a script"), peer: "local" },
   ]) {
     let reply = () => Promise.resolve("role:master\r\nrun_id:run");
     const { redis, clock, socket } = await connected(() => reply());
     socket.peer = peer;
-    reply = async () => {
-      throw error;
-    };
+    reply = () => Promise.reject(error);
 
     await assert.rejects(redis.status());
     await clock.advance(2_000);
