@@ -272,6 +272,7 @@ const REGRESSIONS = {
   "the nodes change while a replica that flushes before a sync is stalled": "5600525 --faults 2,6,7",
   "a primary restarts fenced with its agent, and is lost under the next leader": "5500363",
   "a replica has lagged since before the last election when the primary's port is blocked": "5601088",
+  "a coordinator is elected after a partition in which a new primary worked and lost power": "5711330",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))

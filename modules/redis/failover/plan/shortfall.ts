@@ -194,8 +194,10 @@ export function hasWholeAof(view: ClusterView, status: ServerStatus): boolean {
 
 /** A server at this position lacks at most the writes of `max_lag`. Only `sampledPosition` also proves the opposite. */
 function requiredPosition(view: ClusterView, status: ServerStatus): number | undefined {
-  const { evidence, record, policy } = view;
-  const reignMs = (lastWriteWallMs(view) ?? Infinity) - (record?.end.atMs ?? 0);
+  const { evidence, record, policy, primary, nowMs, wallMs } = view;
+  // This coordinator may have been partitioned until just before its election, and missed the agent's later reports.
+  const beforeElectionMs = wallMs - (nowMs - (primary?.watchedMs ?? nowMs)) - TIMING.absentMs;
+  const reignMs = Math.max(lastWriteWallMs(view) ?? Infinity, beforeElectionMs) - (record?.end.atMs ?? 0);
   const isNewPrimary = reignMs <= policy.maxLagMs && record?.replaced !== record?.to;
   return (
     sampledPosition(view, status) ?? (isNewPrimary ? evidence?.history[1]?.endOffset : undefined) ?? undefined
