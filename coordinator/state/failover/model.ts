@@ -162,10 +162,10 @@ export type ReplicationEvidence = {
     readonly aofBytes?: number;
   };
   /**
-   * `closed`: the primary closed the leader's connection and its replication links together. `restarted`: it has restarted behind a fence.
+   * True: the primary closed the leader's connection and its replication links together. `fenced`: it has restarted behind a fence.
    * A leader removes this when the server responds without a fence, before it promotes that server again, and at `failover: off`.
    */
-  readonly stopped?: "closed" | "restarted";
+  readonly isClosed?: true | "fenced";
   /** When the leader found that the primary kept responding while its agent was silent. */
   readonly agentAbsentAtMs?: number;
 };

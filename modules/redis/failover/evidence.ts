@@ -163,7 +163,7 @@ export class EvidenceTracker {
   }
 
   /** Sets a fact outside `observe`. An undefined one is removed, as it is in committed evidence. */
-  set<Key extends "minReplicas" | "stopped">(key: Key, value: ReplicationEvidence[Key] | undefined): void {
+  set<Key extends "minReplicas" | "isClosed">(key: Key, value: ReplicationEvidence[Key] | undefined): void {
     if (this.#evidence === undefined || this.#evidence[key] === value) return;
     const evidence = { ...this.#evidence, [key]: value };
     if (value === undefined) delete evidence[key];

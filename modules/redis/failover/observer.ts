@@ -223,7 +223,7 @@ export class ClusterObserver {
 
   /** Closes all connections, and forgets that the primary has stopped. The next `refresh` opens them again. */
   disconnect(): void {
-    this.#tracker?.set("stopped", undefined);
+    this.#tracker?.set("isClosed", undefined);
     for (const { probe } of this.#servers.values()) probe.driver.close();
     this.#servers.clear();
     this.#outsider.watch(undefined);
@@ -288,7 +288,7 @@ export class ClusterObserver {
       return { ...view, evidence: tracker.evidence, strangers };
     }
     tracker.recordPrimaryLoss(policy);
-    tracker.set("stopped", stopOf(view, primary));
+    tracker.set("isClosed", stopOf(view, primary));
     tracker.forgetOverwritten(servers);
     return { ...view, evidence: tracker.evidence };
   }

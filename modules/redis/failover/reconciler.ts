@@ -339,8 +339,8 @@ export class Reconciler {
   /** While no leader watches the servers, an operator may start a stopped primary again. */
   async #withdrawStop(): Promise<void> {
     const record = primaryRecord(this.#options.replica.state, this.#options.cluster);
-    if (record?.replication?.stopped === undefined) return;
-    const { stopped: _stopped, ...replication } = record.replication;
+    if (record?.replication?.isClosed === undefined) return;
+    const { isClosed: _isClosed, ...replication } = record.replication;
     await this.#noteEvidence(record.id, replication);
   }
 
@@ -384,7 +384,7 @@ export class Reconciler {
       await Promise.all([
         replica.readBarrier(),
         action.kind === "attach" && this.#commitAttach(view, action.addrs),
-        // The next leader must not rely on `stopped` once the same server may accept writes again.
+        // The next leader must not rely on `isClosed` once the same server may accept writes again.
         action.kind === "promote" && isReopened(view, action.addr) && this.#commitEvidence(view),
       ]);
       if (!isRecent(view.nowMs)) this.#confirmed = { steps, atMs: clock.monotonicMs() };
@@ -444,7 +444,7 @@ function hasServingPrimary(view: ClusterView): boolean {
 }
 
 function isReopened({ record }: ClusterView, addr: string): boolean {
-  return record?.to === addr && record.replication?.stopped !== undefined;
+  return record?.to === addr && record.replication?.isClosed !== undefined;
 }
 
 /** The problems that do not depend on the plan. */

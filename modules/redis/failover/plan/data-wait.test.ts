@@ -61,7 +61,7 @@ test("a replica that restarted long before the primary's loss is not taken for i
 
 test("the failover continues after the removal of a primary that had exited, but not of one that may run", () => {
   const replicas = [fenced("b:1", { offset: 990 }), fenced("c:1", {})];
-  const closed = { evidence: someEvidence({ stopped: "closed" }) };
+  const closed = { evidence: someEvidence({ isClosed: true }) };
 
   assert.equal(planned(replicas, closed), "begin c:1");
   assert.equal(planned(replicas, { inProgress: failoverTo("c:1") }), "promote c:1");
@@ -70,7 +70,7 @@ test("the failover continues after the removal of a primary that had exited, but
     planned(replicas, { ...closed, mayBeRestored: true }),
     planned([replicas[0], aServer("c:1", null)], closed),
     planned([fenced("b:1", { offset: 100 })], {
-      evidence: { ...recorded({ exclusion: "lagging" }).evidence, stopped: "closed" },
+      evidence: { ...recorded({ exclusion: "lagging" }).evidence, isClosed: true },
     }),
   ])
     assert.match(waiting, /^wait: The primary a:1 was removed/);
@@ -412,5 +412,5 @@ test("a wait for data announces no promotion that needs an operator", () => {
 
   assert.match(when({}), /^wait: a:1 may still accept writes.* b:1 may lack writes .* --force$/);
   assert.doesNotMatch(when({}), /then promotes/);
-  assert.match(when({ stopped: "closed" }), /^wait: [^|]* then promotes b:1/);
+  assert.match(when({ isClosed: true }), /^wait: [^|]* then promotes b:1/);
 });

@@ -981,7 +981,7 @@ test("the recorded end of a primary does not count after a restore", () => {
   const replica = { ...fenced("b:1", {}), detachedSinceMs: 0 };
   const when = (mayBeRestored) =>
     planned([aServer("a:1", null, { agent }), replica], {
-      evidence: someEvidence({ stopped: "closed" }),
+      evidence: someEvidence({ isClosed: true }),
       mayBeRestored,
       withheldSinceMs: 0,
     });
@@ -1039,13 +1039,13 @@ test("a fenced server with data is not the first primary while the view may be i
 
 test("a later leader replaces a primary that an earlier one saw close its connections, even by an unwatched replica", () => {
   const primary = aServer("a:1", null, { agent: anAgent({ runId: "run", state: "unable", reportedMs: 0 }) });
-  const after = (stopped) =>
+  const after = (isClosed) =>
     planned([primary, fenced("b:1", {})], {
       ...withTerms({ promotable: [] }),
-      evidence: someEvidence({ stopped }),
+      evidence: someEvidence({ isClosed }),
     });
 
-  assert.equal(after("closed"), "begin b:1");
+  assert.equal(after(true), "begin b:1");
   assert.match(after(undefined), /may still accept writes/);
 });
 

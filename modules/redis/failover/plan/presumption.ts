@@ -47,24 +47,24 @@ export function hasClosed(view: ClusterView, server: ServerView): boolean {
 }
 
 /** A restored record may predate a return of the primary. */
-export function recordedStop({ evidence, mayBeRestored }: ClusterView): ReplicationEvidence["stopped"] {
-  return mayBeRestored ? undefined : evidence?.stopped;
+export function recordedStop({ evidence, mayBeRestored }: ClusterView): ReplicationEvidence["isClosed"] {
+  return mayBeRestored ? undefined : evidence?.isClosed;
 }
 
 /** How the primary has stopped, to be recorded for the next leader. Undefined if it may still run. */
-export function stopOf(view: ClusterView, primary: ServerView): ReplicationEvidence["stopped"] {
+export function stopOf(view: ClusterView, primary: ServerView): ReplicationEvidence["isClosed"] {
   const isClosed = hasClosed(view, primary);
   // Without automatic failover, the operator may lift the fence.
   const staysFenced = view.mode === "auto" && hasRestartedFenced(view, primary);
-  if (staysFenced && (isClosed || primary.status !== null)) return "restarted";
-  return isClosed ? "closed" : undefined;
+  if (staysFenced && (isClosed || primary.status !== null)) return "fenced";
+  return isClosed || undefined;
 }
 
 /** The primary was last seen as a new process behind a fence, which only a promotion lifts. */
 export function hasRestartedFenced(view: ClusterView, server: ServerView): boolean {
   const { addr, lastStatus, abortedId } = server;
   if (server !== view.primary || view.inProgress?.to === addr || abortedId !== undefined) return false;
-  if (lastStatus === undefined) return recordedStop(view) === "restarted";
+  if (lastStatus === undefined) return recordedStop(view) === "fenced";
   return lastStatus.role === "fenced" && lastStatus.runId !== (view.evidence?.runId ?? lastStatus.runId);
 }
 

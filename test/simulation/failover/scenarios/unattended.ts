@@ -151,7 +151,7 @@ scenario(
   "no next leader would take a restarted primary for stopped once it accepts writes again",
   async () => {
     const { world, servers } = await start();
-    const isRecordedAsStopped = () => primaryRecord(world.state, "cache").replication.stopped !== undefined;
+    const isRecordedAsStopped = () => primaryRecord(world.state, "cache").replication.isClosed !== undefined;
     for (const redis of servers.toReversed()) redis.shutDown();
     await runUntil(world, 100, isRecordedAsStopped);
 
@@ -166,7 +166,7 @@ scenario("a primary that an operator has started during failover: off is not tak
   const { world, servers } = await start();
   world.agentOf(servers[0]).kill();
   for (const redis of servers.toReversed()) redis.shutDown();
-  await runUntil(world, 100, () => primaryRecord(world.state, "cache").replication.stopped !== undefined);
+  await runUntil(world, 100, () => primaryRecord(world.state, "cache").replication.isClosed !== undefined);
   world.configure({}, "off");
   await world.run(1_000);
 
