@@ -27,7 +27,7 @@ import type { FencingMemoryStore } from "./memory.js";
 const OBSTACLES = {
   connection: {
     message: "Redis runs, but the agent cannot connect to it",
-    hint: "Check maxclients, the firewall of this host, and the TLS and password files of the health check",
+    hint: "Check maxclients and the firewall of this host, and the health check's TLS and password files",
   },
   role: { message: "Redis denies REPLICAOF and SLAVEOF", hint: ACL_HINT },
   readOnly: { message: 'replica-read-only is "no", and Redis denies CONFIG SET', hint: ACL_HINT },
