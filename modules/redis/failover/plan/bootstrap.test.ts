@@ -19,6 +19,8 @@ const unreachable = (addr: string, wasPrimary = false) =>
     failure: { kind: "refused", message: "refused" },
   });
 const orphan = aServer("c", { source: "a", keys: 9, replicationId: "a", offset: 100, isLinkUp: false });
+const unlinked = (addr: string, source: string) =>
+  aServer(addr, { source, keys: 9, replicationId: addr, isLinkUp: false, linkDownMs: null });
 const promotedAt = (endOffset: number) =>
   aServer("b", { role: "primary", keys: 5, replicationId: "b", previous: { id: "a", endOffset } });
 const restartedAt = (offset: number) => aServer("a", { role: "fenced", keys: 9, replicationId: "a", offset });
@@ -39,6 +41,12 @@ const CHOSEN: readonly (readonly [what: string, nodes: readonly ServerView[], ad
     ],
     ["a dead one's successor that has every write", [unreachable("a"), promotedAt(100), orphan], "b", /data/],
     ["one that restarted fenced with every write", [restartedAt(100), orphan], "a", /already/],
+    [
+      "a fenced one at the start of a chain whose servers have all restarted",
+      [fenced("a", 9), unlinked("b", "a"), unlinked("c", "b")],
+      "a",
+      /already/,
+    ],
     ["a server alone", [primary("a", 5)], "a", /only node with data/],
     ["an empty server alone", [primary("a")], "a", /already the primary when discovered/],
     ["several empty servers", [primary("a"), primary("b"), primary("c")], "a", /first of 3 empty servers/],
@@ -106,12 +114,22 @@ const UNDECIDED: readonly (readonly [what: string, nodes: readonly ServerView[],
   [
     "a fenced server lacks the data of a replica whose primary is no node",
     [fenced("b", 9), orphan],
+    /they replicate from a$/,
+  ],
+  [
+    "a former primary is back, and the replica's primary has restarted empty",
+    [fenced("a"), primary("b", 50), orphan],
     /the replica c may hold newer data than b/,
   ],
   [
     "a fenced server lacks the data of a replica whose primary has restarted empty",
     [fenced("a"), fenced("b", 9), orphan],
     /the replica c may hold newer data than b/,
+  ],
+  [
+    "the last replica of a chain has outlasted the restart of the others",
+    [fenced("p", 9), unlinked("a", "p"), { ...orphan, status: { ...orphan.status, linkDownMs: 5_000 } }],
+    /the replica c may hold newer data than p/,
   ],
   ["all belong to a Redis Cluster", [SHARD], /No node reports the role of primary or replica/],
 ];

@@ -53,16 +53,24 @@ export function chooseFirstPrimary(found: readonly ServerView[]): FirstPrimary {
       chooseHint(servers),
     );
   }
+  const others = ready.filter(
+    (server) =>
+      candidate !== undefined && server.status.role === "replica" && !follows(server, candidate, ready),
+  );
+  const hasOwnData = (server: LiveServer): boolean =>
+    server.status.keys > 0 && candidate !== undefined && !holdsAllOf(candidate.status, server.status);
+  const mayHaveOutsidePrimary = others.some(
+    (server) =>
+      serverAt({ servers }, server.status.source) === undefined &&
+      (server.status.isLinkUp || hasOwnData(server)),
+  );
+  if (candidate?.status.role === "fenced" && unavailable.length === 0 && mayHaveOutsidePrimary)
+    return withoutPrimary(ready, unavailable);
   // The candidate may have restarted from an old snapshot, or be a former primary while the real one is down.
+  const isWorking = candidate?.status.role === "primary" && hasReplica(candidate);
   const newerReplica =
-    candidate &&
-    ready.find(
-      (server) =>
-        isAheadOfFenced(server, candidate) ||
-        (((!hasReplica(candidate) && hasLostPrimary(server, unavailable)) ||
-          isOrphanBeside(server, candidate)) &&
-          !holdsWritesOf(candidate, server)),
-    );
+    ready.find((server) => candidate !== undefined && isAheadOfFenced(server, candidate, ready)) ??
+    others.find((server) => !isWorking && hasLostPrimary(server, unavailable) && hasOwnData(server));
   if (newerReplica !== undefined)
     return undecided(
       `No primary is chosen yet, because the replica ${newerReplica.addr} may hold newer data than ${candidate?.addr}`,
@@ -70,16 +78,6 @@ export function chooseFirstPrimary(found: readonly ServerView[]): FirstPrimary {
     );
   // Unlike the choice of a running primary, a promotion adds a writer.
   if (candidate?.status.role === "fenced" && unavailable.length > 0) return waitingForNodes(unavailable);
-  if (
-    candidate?.status.role === "fenced" &&
-    ready.some(
-      ({ status }) =>
-        status.isLinkUp &&
-        serverAt({ servers }, status.source) === undefined &&
-        status.replicationId !== candidate.status.replicationId,
-    )
-  )
-    return withoutPrimary(ready, unavailable);
   if (candidate !== undefined)
     return {
       kind: "chosen",
@@ -144,30 +142,24 @@ function isReplicaOf({ status }: LiveServer, primary: LiveServer): boolean {
 }
 
 /** A replica that has synced from a server which is fenced now may have confirmed writes that this server has lost. */
-function isAheadOfFenced({ status }: LiveServer, { addr, status: fenced }: LiveServer): boolean {
+function isAheadOfFenced(server: LiveServer, candidate: LiveServer, servers: readonly LiveServer[]): boolean {
+  const [status, fenced] = [server.status, candidate.status];
   if (fenced.role !== "fenced" || status.keys === 0) return false;
   return [status.replicationId, status.previous?.id].includes(fenced.replicationId)
     ? status.offset > fenced.offset
-    : status.source === addr && status.linkDownMs !== null && !holdsAllOf(fenced, status);
+    : follows(server, candidate, servers) && status.linkDownMs !== null && !holdsAllOf(fenced, status);
 }
 
-/** The replica may know its primary by another name, and takes a minute to notice that a host is gone. */
+/** Whether the server replicates from the primary, directly or through other replicas. */
+function follows(server: LiveServer, primary: LiveServer, servers: readonly LiveServer[]): boolean {
+  const rest = servers.filter((each) => each !== server);
+  const source = rest.find(({ addr }) => addr === server.status.source);
+  return isReplicaOf(server, primary) || (source !== undefined && follows(source, primary, rest));
+}
+
+/** A replica takes a minute to notice that a host is gone. */
 function hasLostPrimary({ status }: LiveServer, unavailable: readonly ServerView[]): boolean {
-  return (
-    status.role === "replica" && unavailable.some(({ addr }) => addr === status.source || !status.isLinkUp)
-  );
-}
-
-/** A disconnected replica of another server has the same claim as a fenced one. */
-function isOrphanBeside(server: LiveServer, candidate: LiveServer): boolean {
-  const { role, isLinkUp } = server.status;
-  return (
-    candidate.status.role === "fenced" && role === "replica" && !isLinkUp && !isReplicaOf(server, candidate)
-  );
-}
-
-function holdsWritesOf(holder: LiveServer, { status }: LiveServer): boolean {
-  return status.keys === 0 || holdsAllOf(holder.status, status);
+  return !status.isLinkUp || unavailable.some(({ addr }) => addr === status.source);
 }
 
 function withoutPrimary(ready: readonly LiveServer[], unavailable: readonly ServerView[]): FirstPrimary {
