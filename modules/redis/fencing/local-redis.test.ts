@@ -91,13 +91,15 @@ test("an exit is reported while the next connection hangs, unless the agent has 
   }
 });
 
-test("an agent whose files or certificates fail cannot fence, unlike one whose server is stalled", async () => {
+test("an agent that cannot connect cannot fence, unlike one whose server is stalled", async () => {
   const failure = (code) => new ConnectionError("socket", code, { code });
   for (const { error, peer = null, isUnable = false } of [
     { error: new Error("Cannot read password_file"), isUnable: true },
     { error: failure("SELF_SIGNED_CERT_IN_CHAIN"), peer: "local", isUnable: true },
     { error: failure("ETIMEDOUT"), peer: "local" },
-    { error: failure("EAI_AGAIN") },
+    { error: failure("ENOTFOUND"), isUnable: true },
+    { error: failure("EHOSTUNREACH"), isUnable: true },
+    { error: failure("EACCES"), isUnable: true },
     { error: new ReplyError("BUSY Redis is busy running a script"), peer: "local" },
   ]) {
     let reply = () => Promise.resolve("role:master\r\nrun_id:run");

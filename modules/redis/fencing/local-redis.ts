@@ -13,12 +13,7 @@ import { commandCounts, numberOf } from "../../../common/redis/info-text.js";
 import type { InfoFields } from "../../../common/redis/info-text.js";
 import { findRedisProcess, guessRedisProcess } from "../../../common/redis/find-process.js";
 import type { RedisProcess } from "../../../common/redis/process-activity.js";
-import {
-  ConnectionError,
-  isHangUp,
-  isConnectionRefused,
-  isTimeout,
-} from "../../../common/redis/resp/connection-error.js";
+import { isConnectionRefused, isTimeout } from "../../../common/redis/resp/connection-error.js";
 import { FLUSHING_LOADS } from "../safety/history.js";
 import { outlineOf } from "../client/sampler.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
@@ -27,7 +22,7 @@ import type { FencingMemoryStore } from "./memory.js";
 const OBSTACLES = {
   connection: {
     message: "Redis runs, but the agent cannot connect to it",
-    hint: "Check maxclients and the firewall of this host, and the health check's TLS and password files",
+    hint: "Check maxclients and the firewall of this host, the node's address, and the health check's TLS and password files",
   },
   role: { message: "Redis denies REPLICAOF and SLAVEOF", hint: ACL_HINT },
   readOnly: { message: 'replica-read-only is "no", and Redis denies CONFIG SET', hint: ACL_HINT },
@@ -294,10 +289,8 @@ export class LocalRedis {
     this.#hasExited =
       replyErrorOf(thrown) === "" &&
       ((this.#hasExited && isRefused) || (this.#process?.hasExited?.() ?? isRefused));
-    // A stalled server or a failed lookup is no lockout. A firewall, maxclients, a wrong certificate and a missing file are.
-    const isUnreached = cause instanceof ConnectionError && (this.#driver.peer === null || isTimeout(cause));
-    const isRejected = isRefused || isHangUp(cause) || (replyErrorOf(thrown) === "" && !isUnreached);
-    const isLockedOut = !this.#hasExited && isRejected;
+    // A timeout may be a stall of the server, which the agent fences once it continues.
+    const isLockedOut = !this.#hasExited && replyErrorOf(thrown) === "" && !isTimeout(cause);
     this.#lockedOutSinceMs = isLockedOut ? Math.min(this.#lockedOutSinceMs, nowMs) : Infinity;
     if (replyErrorOf(thrown).startsWith("BUSY")) this.#busyAtMs = nowMs;
   }
