@@ -1,7 +1,6 @@
 import { hostname } from "node:os";
 import { dirname, isAbsolute, resolve } from "node:path";
 import { setFlagsFromString } from "node:v8";
-import type { Document } from "yaml";
 import { homeDirectory } from "../system/current-user.js";
 import { isExtensionKey, isObject, objectOf, preprocess } from "./yaml/preprocess.js";
 import { secretVariableValues, withSecretValues } from "./secrets/variables.js";
@@ -21,8 +20,7 @@ import { CLUSTER_KEYS } from "./schema/cluster.js";
 import { SchemaShape } from "./yaml/shape.js";
 import { yamlValue } from "./yaml/raw-scalar.js";
 import { defaultStateDir } from "./files/state-dir.js";
-import { parseYamlFast } from "./yaml/fast-document.js";
-import { checkYamlLimits, hasFewTokens } from "./yaml/limits.js";
+import { checkYamlLimits } from "./yaml/limits.js";
 import { TooManyProblems, YamlProblems } from "./problems/yaml-problems.js";
 import type { ReportProblem } from "./problems/yaml-problems.js";
 import { YamlSource } from "./yaml/source.js";
@@ -83,16 +81,15 @@ function daemonPathsOf(data: YamlSource["data"], { problems }: YamlProblems): Js
 export function parseConfigText(text: string, fileName: string, env: Environment = process.env): FileConfig {
   assertConfigSize(fileName, Buffer.byteLength(text));
   const yaml = text.startsWith("\ufeff") ? text.slice(1) : text;
-  const isLong = yaml.length > 8 * SAMPLE_LENGTH;
-  const early = isLong ? problemsOfSample(yaml.slice(0, SAMPLE_LENGTH), fileName, env) : null;
-  const isCheckDeferred = isLong && early === null && hasFewTokens(yaml);
-  if (!isCheckDeferred) assertYamlLimits(yaml, fileName);
-  if (early !== null) throw new ConfigError(fileName, early.sort(byPosition));
-  const fast = isLong ? readFast(yaml, fileName, env) : undefined;
-  if (fast !== undefined) return fast;
-  if (isCheckDeferred) assertYamlLimits(yaml, fileName);
+  assertYamlLimits(yaml, fileName);
+  if (yaml.length > 8 * SAMPLE_LENGTH) {
+    const early = problemsOfSample(yaml.slice(0, SAMPLE_LENGTH), fileName, env);
+    if (early !== null) throw new ConfigError(fileName, early.sort(byPosition));
+    // In a long list, V8 mistakes the schema's temporary objects for long-lived ones, which costs 1 kB per node.
+    setFlagsFromString("--no-allocation-site-pretenuring");
+  }
   const collector = new YamlProblems(yaml, fileName);
-  const config = read(yaml, yaml, collector, env);
+  const config = read(yaml, collector, env);
   if (config === undefined) throw new ConfigError(fileName, collector.problems.sort(byPosition));
   return config;
 }
@@ -107,23 +104,14 @@ function assertYamlLimits(yaml: string, fileName: string): void {
   throw new ConfigError(fileName, collector.problems);
 }
 
-/** @returns Undefined if the slower parser has to read the text. Only that one can describe problems. */
-function readFast(yaml: string, fileName: string, env: Environment): FileConfig | undefined {
-  // In a long list, V8 mistakes the schema's temporary objects for long-lived ones, which costs 1 kB per node.
-  setFlagsFromString("--no-allocation-site-pretenuring");
-  const document = parseYamlFast(yaml);
-  return document === null ? undefined : read(document, yaml, new YamlProblems(yaml, fileName), env);
-}
-
 /** @returns Undefined if there are problems, which `collector` then has. */
 function read(
-  input: string | Document,
   yaml: string,
   collector: YamlProblems,
   env: Environment,
 ): FileConfig | undefined {
   try {
-    const source = new YamlSource(input, env, collector);
+    const source = new YamlSource(yaml, env, collector);
     const data = source.data === undefined ? undefined : (yamlValue(source.data) ?? {});
     if (data !== undefined && !isObject(data)) collector.report([], NOT_A_MAPPING);
     const config = isObject(data) ? validate(source, data, collector, env) : undefined;
@@ -139,7 +127,6 @@ function read(
 
 /** The problems at the start of a long text, if they are too many to justify parsing the rest. Otherwise null. */
 function problemsOfSample(sample: string, fileName: string, env: Environment): ConfigProblem[] | null {
-  assertYamlLimits(sample, fileName);
   const collector = new YamlProblems(sample, fileName);
   try {
     // Truncating the text causes syntax errors near its end.

@@ -50,29 +50,6 @@ export function checkYamlLimits(text: string): LimitViolation | null {
   return null;
 }
 
-/** Matches at least once in every token of valid YAML. */
-const TOKEN_PART = /"[\w.:/-]*"|'[\w.:/-]*'|[\w./-](?:[\w.:/-]*[\w./-])?|[^ \r]/g;
-
-/**
- * True if the tokens of a valid text are certainly within their limit, and its comments too. This estimate takes a
- * fraction of the time of `checkYamlLimits`.
- */
-export function hasFewTokens(text: string): boolean {
-  const part = new RegExp(TOKEN_PART);
-  let commentStart = Infinity;
-  for (let count = 0; count <= CONFIG_LIMITS.tokens; count++) {
-    const isFound = part.test(text);
-    if ((isFound ? part.lastIndex : text.length) - commentStart >= CONFIG_LIMITS.valueLength) return false;
-    if (!isFound) return true;
-    const last = text[part.lastIndex - 1];
-    if (last === "\n") commentStart = Infinity;
-    else if (last === "#") commentStart = Math.min(commentStart, part.lastIndex);
-    // The header of a block scalar is followed by a token even if the value is empty.
-    else if (last === "|" || last === ">") count += 1;
-  }
-  return false;
-}
-
 /** Counts an entry of the block collection at `column`. A list may have the same column as its parent mapping. */
 function countEntry(levels: Level[], column: number, isList: boolean): void {
   const isClosed = (level: Level): boolean =>

@@ -39,9 +39,8 @@ export function isMerge(pair: Pair): boolean {
 export type TextRange = readonly [number, number];
 
 export function rangeOf(node: unknown): TextRange {
-  // `parseYamlFast` records only the start.
-  const { range, start = 0 } = (node ?? {}) as Pick<Node, "range"> & { readonly start?: number };
-  return range ? [range[0], range[1]] : [start, start + 1];
+  const { range } = (node ?? {}) as Pick<Node, "range">;
+  return range ? [range[0], range[1]] : [0, 1];
 }
 
 /** The top-level `x-` keys whose value has or contains an anchor. */

@@ -47,14 +47,14 @@ export class YamlSource {
 
   /** @throws TooManyProblems */
   constructor(
-    input: string | Document,
+    text: string,
     env: Environment,
     problems: YamlProblems,
     { sections, errorsBefore = Infinity }: PartialRead = {},
   ) {
     this.#env = env;
     this.#problems = problems;
-    const document = typeof input === "string" ? this.#parse(input, errorsBefore) : input;
+    const document = this.#parse(text, errorsBefore);
     if (document === undefined) return;
     const { contents } = document;
     if (sections !== undefined && isMap(contents))
