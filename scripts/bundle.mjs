@@ -7,7 +7,6 @@ import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
 import { defineCommit } from "./commit.mjs";
-import { packPackages } from "./pack-packages.mjs";
 
 /** Programs find each other, the web UI and examples/ relative to `import.meta.url`, which points into dist/. */
 const PROLOGUE = `(function (require, __dirname, __import) { "use strict";
@@ -23,8 +22,7 @@ const exports = {}, module = { exports };`;
  */
 export async function bundlePrograms({ root, programs, outdir, plugins }) {
   const mainFiles = Object.values(programs).map((source) => join(root, source));
-  /** @type {import("esbuild").BuildOptions} */
-  const options = {
+  const result = await build({
     absWorkingDir: root,
     bundle: true,
     platform: "node",
@@ -36,9 +34,6 @@ export async function bundlePrograms({ root, programs, outdir, plugins }) {
     lineLimit: 160,
     legalComments: "none",
     logLevel: "warning",
-  };
-  const result = await build({
-    ...options,
     entryPoints: programs,
     outdir,
     define: { ...defineCommit(root), "import.meta.url": "__url" },
@@ -48,7 +43,7 @@ export async function bundlePrograms({ root, programs, outdir, plugins }) {
     footer: { js: "})" },
     metafile: true,
     write: false,
-    plugins: [...plugins, packPackages(options), topLevelAwait(mainFiles)],
+    plugins: [...plugins, topLevelAwait(mainFiles)],
   });
   for (const { path, text } of result.outputFiles) {
     await mkdir(dirname(path), { recursive: true });

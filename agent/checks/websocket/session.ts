@@ -1,5 +1,5 @@
 import type { IncomingMessage } from "node:http";
-import { WebSocket } from "ws";
+import type { WebSocket } from "ws";
 import type { Clock } from "../../../common/async/clock.js";
 import type { CheckReason } from "../../../common/model/observation.js";
 import type { ProbeFinding } from "../check.js";
@@ -54,6 +54,8 @@ export class WebSocketSession {
 
   /** Connects and upgrades. @throws the socket's error, WebSocketFailure, ProtocolError, or the signal's reason. */
   static async open(options: WebSocketSessionOptions, signal: AbortSignal): Promise<WebSocketSession> {
+    // Loaded on first use, because most agents have no WebSocket check.
+    const { WebSocket } = await import("ws");
     const { socket, certificateEndMs } = await dial(options, signal);
     const webSocket = new WebSocket(`ws://node${options.target.path}`, [...options.subprotocols], {
       createConnection: () => socket,
@@ -97,7 +99,7 @@ export class WebSocketSession {
   }
 
   get isOpen(): boolean {
-    return this.#socket.readyState === WebSocket.OPEN;
+    return this.#socket.readyState === this.#socket.OPEN;
   }
 
   /** Runs the send/expect steps. @throws WebSocketFailure, or the socket's error. */

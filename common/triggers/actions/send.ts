@@ -1,5 +1,4 @@
 import { STATUS_CODES } from "node:http";
-import { EnvHttpProxyAgent, request } from "undici";
 import type { Dispatcher } from "undici";
 
 import { untilAborted } from "../../async/any-signal.js";
@@ -63,6 +62,8 @@ export async function postWithResponse(
   const cancel = clock.deadline(message.timeoutMs, () => timeout.abort());
   let dispatcher: Dispatcher | null = null;
   try {
+    // Loaded on first use, because many processes never send a message.
+    const { request } = await import("undici");
     dispatcher = await createDispatcher(message);
     const { url, headers, body } = message;
     const options = { method: "POST", headers, body, dispatcher, signal: limit } as const;
@@ -98,6 +99,7 @@ async function createDispatcher({ url, tls }: HttpMessage): Promise<Dispatcher> 
   const { hostname, port, protocol } = new URL(url);
   const address = { kind: "tcp", host: hostname.replace(/^\[|\]$/g, ""), port: Number(port) || 443 } as const;
   const material = protocol === "https:" ? await loadClientTls(tls ?? true, address) : undefined;
+  const { EnvHttpProxyAgent } = await import("undici");
   return new EnvHttpProxyAgent({
     // Most proxies allow CONNECT tunnels only for TLS.
     proxyTunnel: false,
