@@ -1,4 +1,4 @@
-/** Builds dist/: one bundle and one V8 code cache per program, the web UI, the SBOM and the licence file. */
+/** Builds dist/: a bundle, a source map and a V8 code cache per program, the web UI, the SBOM and the licence file. */
 import { execFileSync } from "node:child_process";
 import { copyFile, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";

@@ -16,7 +16,7 @@ export async function loadedPackages(t: TestContext, program: keyof typeof PROGR
     outdir: await temporaryFolder(t),
     plugins: [],
   });
-  const [bundle] = Object.values(metafile.outputs);
+  const bundle = Object.values(metafile.outputs).find(({ entryPoint }) => entryPoint !== undefined);
   return (source: string): readonly string[] => {
     assert.ok(bundle !== undefined && source in metafile.inputs, `${source} is not part of ${program}`);
     const loaded = new Set([source]);
