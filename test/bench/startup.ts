@@ -1,6 +1,7 @@
 /**
- * Measures the start-up CPU time of each program, compared with a bare `node -e 0`, and the memory of idle daemons.
- * Run `npm run build`, then: node --import tsx test/bench/startup.ts [--rounds 11] [--idle 30] [--redis 1] [--json] [OTHER_CHECKOUT ...]
+ * Measures the start-up CPU time of each program, compared with a bare `node -e 0`, and the memory of idle daemons,
+ * compared with an idle Node. Private memory is RssAnon: the rest of RSS is program files, which processes share.
+ * Run `npm run build`, then: node --import tsx test/bench/startup.ts [--rounds 11] [--idle 45] [--idle-rounds 5] [--redis 1] [--json] [OTHER_CHECKOUT ...]
  * Other built checkouts are measured in the same rounds. `--redis 1` makes both daemons load the Redis module.
  */
 import { readFileSync } from "node:fs";
@@ -10,6 +11,7 @@ import { fileURLToPath } from "node:url";
 
 import { median, readOptions, rounded, textTable } from "./support/figures.js";
 import { exactCpuMs, loadAverage, usageOf } from "./support/process-usage.js";
+import { startProgram } from "./support/program.js";
 import { timeNode } from "./support/time-node.js";
 import { startBenchTier } from "./support/tier.js";
 
@@ -21,7 +23,7 @@ clusters:
       - { type: http, url: /health }`;
 
 const REDIS_CLUSTER = "\n  cache: { type: redis, failover: auto, health_checks: [{ type: info }] }";
-const IDLE_ROUNDS = 5;
+const IDLE_NODE = ["-e", "setInterval(() => {}, 1e6)"];
 
 // With this variable set, Node parses a certificate file at every start, which can dominate the measurement.
 delete process.env["NODE_EXTRA_CA_CERTS"];
@@ -30,7 +32,7 @@ const args = process.argv.slice(2);
 const isCheckout = (arg: string): boolean => !/^(--|\d+$)/.test(arg);
 const { numbers, isJson } = readOptions(
   args.filter((arg) => !isCheckout(arg)),
-  { rounds: 11, idle: 30, redis: 0 },
+  { rounds: 11, idle: 45, "idle-rounds": 5, redis: 0 },
 );
 const checkouts = [fileURLToPath(new URL("../..", import.meta.url)), ...args.filter(isCheckout)].map((path) =>
   resolve(path),
@@ -41,7 +43,7 @@ const samples = new Map<string, number[][]>();
 // Interleaved, so that other load on the machine affects all checkouts equally.
 for (let round = 0; round < numbers.rounds; round++)
   for (const [column, checkout] of checkouts.entries()) record(column, await measureStart(checkout));
-for (let round = 0; round < IDLE_ROUNDS; round++)
+for (let round = 0; round < numbers["idle-rounds"]; round++)
   await Promise.all(checkouts.map(async (checkout, column) => record(column, await measureIdle(checkout))));
 
 const rows = [...samples].map(
@@ -49,9 +51,9 @@ const rows = [...samples].map(
 );
 process.stdout.write(
   isJson
-    ? `${JSON.stringify({ checkouts, load: loadAverage(), ...Object.fromEntries(rows) })}\n`
+    ? `${JSON.stringify({ node: process.version, checkouts, load: loadAverage(), ...Object.fromEntries(rows) })}\n`
     : textTable(
-        [`Median of ${numbers.rounds}, load ${loadAverage()}`, ...checkouts],
+        [`Node ${process.version}, median of ${numbers.rounds}, load ${loadAverage()}`, ...checkouts],
         rows.map(([name, values]) => [name, ...values.map((value) => value.toFixed(1))]),
       ),
 );
@@ -93,19 +95,31 @@ async function measureStart(checkout: string): Promise<Record<string, number>> {
   }
 }
 
-/** A connected agent without checks, `--idle` seconds after its start. */
+/** A connected agent without checks, `--idle` seconds after its start. V8 first shrinks an idle heap after up to 30 s. */
 async function measureIdle(checkout: string): Promise<Record<string, number>> {
   const tier = await startTier(checkout);
   try {
     const agent = await tier.startAgent();
-    await sleep(numbers.idle * 1_000);
-    const anonymous = /^RssAnon:\s+(\d+) kB/m.exec(readFileSync(`/proc/${agent.pid}/status`, "utf8"));
-    return {
-      "idle agent, MB of RSS": usageOf(agent.pid).rssMb,
-      "idle agent, MB not shared": Number(anonymous?.[1]) / 1_024,
-      "idle coordinator, MB of RSS": usageOf(tier.coordinator.pid).rssMb,
-    };
+    const node = await startProgram({ command: process.execPath, args: IDLE_NODE, readyWhen: null });
+    try {
+      await sleep(numbers.idle * 1_000);
+      return {
+        ...memoryOf("idle Node", node.pid),
+        ...memoryOf("idle agent", agent.pid),
+        ...memoryOf("idle coordinator", tier.coordinator.pid),
+      };
+    } finally {
+      await node.stop();
+    }
   } finally {
     await tier.stop();
   }
+}
+
+function memoryOf(name: string, pid: number): Record<string, number> {
+  const anonymous = /^RssAnon:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"));
+  return {
+    [`${name}, MB of RSS`]: usageOf(pid).rssMb,
+    [`${name}, private MB`]: Number(anonymous?.[1]) / 1_024,
+  };
 }
