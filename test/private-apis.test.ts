@@ -18,7 +18,7 @@ import type { TestContext } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
 import { fileURLToPath } from "node:url";
 import { Client, credentials, Server, ServerCredentials, ServerInterceptingCall } from "@grpc/grpc-js";
-import { tuningFor } from "../common/daemon/tune-v8.js";
+import { V8_FLAGS } from "../common/daemon/tune-v8.js";
 import { createGrpcCheck } from "../agent/checks/grpc.js";
 import type { JsonObject } from "../common/config/json.js";
 import { assertCanListen } from "../common/grpc/server.js";
@@ -206,10 +206,7 @@ describe("options that are ignored when unknown", () => {
       .filter((text) => text.includes("setFlagsFromString"))
       .join("");
     const permanent = [...source.matchAll(/setFlagsFromString\(["`]--(?:no-)?([a-z-]+)/g)];
-    const tuning = [tuningFor("memory"), tuningFor("speed")].flatMap(({ atStart, ...stages }) => [
-      ...atStart,
-      ...Object.values(stages).flatMap(Object.values).flat(),
-    ]);
+    const tuning = Object.values(V8_FLAGS).flat();
     const applied = [...tuning.join(" ").matchAll(/--(?:no-)?([a-z-]+)/g)];
     const known = execFileSync(process.execPath, ["--v8-options"], { encoding: "utf8" });
 
