@@ -105,11 +105,7 @@ function assertYamlLimits(yaml: string, fileName: string): void {
 }
 
 /** @returns Undefined if there are problems, which `collector` then has. */
-function read(
-  yaml: string,
-  collector: YamlProblems,
-  env: Environment,
-): FileConfig | undefined {
+function read(yaml: string, collector: YamlProblems, env: Environment): FileConfig | undefined {
   try {
     const source = new YamlSource(yaml, env, collector);
     const data = source.data === undefined ? undefined : (yamlValue(source.data) ?? {});

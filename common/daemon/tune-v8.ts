@@ -17,13 +17,18 @@ const BUILT_INS = [
 export type TuningGoal = "memory" | "speed";
 
 const COMMON_FLAGS = [
-  // Garbage on top of the live objects. V8's default of up to 300 % costs a large heap hundreds of megabytes.
+  // Garbage on top of the live objects. V8's default of up to 300% costs a large heap hundreds of megabytes.
   "--heap-growing-percent=50",
   // Helper threads shorten a collection of a few megabytes by a millisecond or two, and double its CPU time.
   "--no-parallel-scavenge",
 ];
 
-/** None of these limits the heap or delays a compiler: machine code saves an idle daemon a third of its CPU time. */
+/** Whether V8's smaller optimizing compiler is on by default. It is from Node 24 on, on the common processors. */
+const HAS_MAGLEV =
+  Number.parseInt(process.versions.v8) >= 13 &&
+  Reflect.get(process.config.variables, "v8_enable_maglev") === 1;
+
+/** None of these limits the heap. One optimizing compiler must stay on: it saves an idle daemon 30% of its CPU time. */
 export const V8_FLAGS: Readonly<Record<TuningGoal, readonly string[]>> = {
   speed: COMMON_FLAGS,
   memory: [
@@ -32,6 +37,10 @@ export const V8_FLAGS: Readonly<Record<TuningGoal, readonly string[]>> = {
     "--optimize-for-size",
     // Objects that live until a check's next run must not count as long-lived.
     "--no-allocation-site-pretenuring",
+    // Frees the bytecode of the start, 4 MB, in the first idle collections. Functions with machine code keep theirs.
+    "--bytecode-old-age=1",
+    // The larger compiler adds 5 MB of RSS, and makes an agent no faster.
+    ...(HAS_MAGLEV ? ["--no-turbofan"] : []),
   ],
 };
 
