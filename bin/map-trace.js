@@ -19,8 +19,9 @@ createInterface({ input: process.stdin }).on("line", (line) =>
 
 /** @param {string} position @param {string} bundle @param {string} line @param {string} column */
 function toSourcePosition(position, bundle, line, column) {
-  const origin = mapOf(bundle)?.findOrigin(Number(line), Number(column)) ?? {};
-  return "fileName" in origin ? `${origin.fileName}:${origin.lineNumber}:${origin.columnNumber}` : position;
+  const origin = mapOf(bundle)?.findOrigin(Number(line), Number(column));
+  if (origin === undefined || !("fileName" in origin)) return position;
+  return `${origin.fileName}:${origin.lineNumber}:${origin.columnNumber}`;
 }
 
 /** @param {string} bundle */
