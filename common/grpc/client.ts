@@ -56,6 +56,8 @@ export type GrpcClient<S extends DescService> = {
    * removed, so a long-lived caller should move to a new client.
    */
   readonly outdated: AbortSignal;
+  /** Checks now whether the connection works, instead of at the next keepalive interval. */
+  ping(): void;
   /** Closes the connection and cancels the calls in flight. */
   close(): void;
 };
@@ -111,6 +113,7 @@ export function createGrpcClient<S extends DescService>(
     call: Object.fromEntries(stubs) as ServiceClient<S>,
     serverFingerprint: () => connector?.serverFingerprint() ?? "",
     outdated: outdated.signal,
+    ping: () => connection.ping(),
     close: () => connection.close(),
   };
 }

@@ -14,8 +14,10 @@ export type GrpcConnectionOptions = {
   readonly connectMs?: number;
   /** Replaces `connectMs` once TCP is connected. If omitted, `connectMs` covers the handshake too. */
   readonly handshakeMs?: number | undefined;
-  /** The ping interval. A ping that is not answered within that time is overdue. Default: 10 s. */
+  /** The ping interval. Default: 10 s. */
   readonly keepaliveMs?: number;
+  /** A ping that is not answered within this time is overdue. Default: `keepaliveMs`. */
+  readonly pingTimeoutMs?: number;
   /** How long the connection stays open after a ping has become overdue. Default: 0. */
   readonly overdueGraceMs?: number;
   /** Called with true when a ping becomes overdue, and with false when a ping is answered. */
@@ -39,6 +41,8 @@ export class GrpcConnection {
   /** Whether the session uses the plaintext port because no control socket was accessible. */
   #usesPlainPort = false;
   #isClosed = false;
+  /** Sends the next ping now, unless one is in flight. */
+  ping: () => void = () => undefined;
 
   /** @throws ClusterduckError INVALID_ARGUMENT for an invalid address. */
   constructor(address: string, options: GrpcConnectionOptions) {
@@ -117,22 +121,29 @@ export class GrpcConnection {
       session.once("remoteSettings", () => {
         cancel();
         if (this.#connecting === socket) this.#connecting = null;
-        keepAlive(session, socket, this.#options);
+        this.ping = keepAlive(session, socket, this.#options);
         resolve(session);
       });
     });
   }
 }
 
-/** Detects a dead peer with HTTP/2 pings. */
-function keepAlive(session: ClientHttp2Session, socket: Socket, options: GrpcConnectionOptions): void {
+/** Detects a dead peer with HTTP/2 pings. Returns a function that sends the next one early. */
+function keepAlive(session: ClientHttp2Session, socket: Socket, options: GrpcConnectionOptions): () => void {
   const { keepaliveMs: intervalMs = KEEPALIVE_MS, overdueGraceMs = 0, onOverdue } = options;
+  const { pingTimeoutMs = intervalMs } = options;
   let isClosed = false;
+  let isInFlight = false;
   let cancel = systemClock.after(intervalMs, ping);
   session.once("close", () => {
     isClosed = true;
     cancel();
   });
+  return () => {
+    if (isInFlight || isClosed) return;
+    cancel();
+    ping();
+  };
 
   function ping(): void {
     // ping() throws on a destroyed session, which emits "close" only when its socket closes. That may never happen.
@@ -141,17 +152,19 @@ function keepAlive(session: ClientHttp2Session, socket: Socket, options: GrpcCon
       return;
     }
     const nextMs = systemClock.monotonicMs() + untilRoundMs(systemClock, intervalMs);
+    isInFlight = true;
     const scheduleNext = (): void => {
+      isInFlight = false;
       cancel();
       if (!isClosed) cancel = systemClock.after(Math.max(0, nextMs - systemClock.monotonicMs()), ping);
     };
     const giveUp = (): void => {
       session.destroy(
-        systemError("ETIMEDOUT", `no keepalive response within ${intervalMs + overdueGraceMs} ms`),
+        systemError("ETIMEDOUT", `no keepalive response within ${pingTimeoutMs + overdueGraceMs} ms`),
       );
       scheduleNext();
     };
-    cancel = systemClock.deadline(intervalMs, () => {
+    cancel = systemClock.deadline(pingTimeoutMs, () => {
       if (overdueGraceMs === 0) giveUp();
       else cancel = systemClock.deadline(overdueGraceMs, giveUp);
       onOverdue?.(true);

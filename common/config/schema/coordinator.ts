@@ -104,8 +104,8 @@ const raftKeys = {
   advertise: nullable("advertise", peer).describe(
     "host:port that the other coordinators connect to. Default: the listen address",
   ),
-  heartbeatMs: key("heartbeat_interval", durationOr(RAFT.heartbeatMs, { minMs: 5, maxMs: 10_000 })).describe(
-    "Heartbeat interval of the leader. Use the same value on all coordinators",
+  heartbeatMs: nullable("heartbeat_interval", duration({ minMs: 5, maxMs: 10_000 })).describe(
+    "Heartbeat interval of the leader. Use the same value on all coordinators. Default: 100ms, and 600ms while nothing changes",
   ),
   electionMs: key("election_timeout", durationOr(RAFT.electionMs, { minMs: 50, maxMs: 50_000 })).describe(
     "Time without a heartbeat before a leader election starts. At least 5 heartbeat intervals",

@@ -64,8 +64,7 @@ export async function openRaftLog(options: RaftLogOptions): Promise<RaftLog> {
   try {
     const restored = await restoreState(storage, options);
     await options.onStored?.();
-    const { heartbeatTicks, electionTicks } = ticks;
-    const config = { ...RAFT_DEFAULTS, ...options.limits, heartbeatTicks, electionTicks };
+    const config = { ...RAFT_DEFAULTS, ...options.limits, ...ticks };
     const core = new RaftCore({ ...config, id: memberId, random: options.random }, restored);
     const { term, commitIndex } = core;
     const members = voterIds(core.membership);

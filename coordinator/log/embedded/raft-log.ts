@@ -62,12 +62,14 @@ export class EmbeddedRaftLog implements RaftLog {
     this.#proposals = new ProposalQueue(clientId, { maxPendingBytes: MAX_PENDING_BYTES, timeoutMs });
     this.#reads = new ReadBarriers(clientId, timeoutMs);
     this.#activity = new PeerActivity(clock);
+    const electionMs = ticks.electionTicks * ticks.tickMs;
     this.#runner = new RaftRunner({
       ...options,
       proposals: this.#proposals,
       reads: this.#reads,
       activity: this.#activity,
       tickMs: ticks.tickMs,
+      electionMs,
       onDelivered: (index) => {
         this.#deliveredIndex = index;
         this.#committed.wakeReaders();
@@ -78,7 +80,7 @@ export class EmbeddedRaftLog implements RaftLog {
     this.#membership = new MembershipChanges({
       ...options,
       runner: this.#runner,
-      electionMs: ticks.electionTicks * ticks.tickMs,
+      electionMs,
       throwIfStopped: (action) => this.#throwIfStopped(action),
     });
   }

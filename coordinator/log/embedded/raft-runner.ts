@@ -19,9 +19,8 @@ import type { ByteChunks } from "../replicated-log.js";
 import { IncomingSnapshots, SnapshotSender } from "./snapshots.js";
 import { isDiskFull } from "../storage/disk.js";
 import type { LogStorage, PendingSnapshot } from "../storage/log-storage.js";
-import { MAX_CATCH_UP_TICKS, Ticker } from "./timing.js";
+import { Ticker } from "./timing.js";
 import type { PeerTransport, TransportHandler } from "../transport/peer-transport.js";
-import { RAFT_DEFAULTS } from "../raft/config.js";
 
 /** The components that `openRaftLog` creates for one member. */
 export type RaftParts = {
@@ -39,6 +38,7 @@ type RaftRunnerOptions = RaftParts & {
   readonly reads: ReadBarriers;
   readonly activity: PeerActivity;
   readonly tickMs: number;
+  readonly electionMs: number;
   /** Called when the entries up to `index` are committed and readable. */
   readonly onDelivered: (index: number) => void;
   readonly onLeadership: () => void;
@@ -48,6 +48,8 @@ type RaftRunnerOptions = RaftParts & {
 
 /** The leader of a single-member tier sends no heartbeats, so its ticks are this many times longer to save CPU. */
 const SINGLE_MEMBER_TICK_FACTOR = 10;
+/** A longer time between two ticks is a stall. */
+const SLEEP_TICKS_MAX = 15;
 /** The commit index is stored with the next entry, or by itself once nothing has been committed for this long. */
 const PERSIST_COMMIT_AFTER_MS = 250;
 
@@ -77,7 +79,7 @@ export class RaftRunner implements TransportHandler {
     this.#options = options;
     const { storage, transport, clock, logger } = options;
     const { signal } = this.#abort;
-    this.time = new RunningTime(clock, SINGLE_MEMBER_TICK_FACTOR * options.tickMs);
+    this.time = new RunningTime(clock, SLEEP_TICKS_MAX * options.tickMs);
     this.#stateChange = new ConditionVariable(clock);
     this.#writer = new LogWriter({
       ...options,
@@ -91,8 +93,7 @@ export class RaftRunner implements TransportHandler {
       clock,
       tickMs: () =>
         this.#isSingleMemberLeader ? SINGLE_MEMBER_TICK_FACTOR * options.tickMs : options.tickMs,
-      batchTicks: () =>
-        options.core.role === "leader" && !this.#isSingleMemberLeader ? RAFT_DEFAULTS.heartbeatTicks : 1,
+      onWake: () => this.wake(),
       onTicks: (count) => this.#onTicks(count),
     });
     this.wake();
@@ -125,9 +126,7 @@ export class RaftRunner implements TransportHandler {
   }
 
   onMessages(messages: readonly RaftMessage[]): void {
-    // A follower's ticks matter only once heartbeats stop, so its timer need not wake the process between them.
-    if (this.#options.core.role === "follower" && messages.some(({ kind }) => kind === "heartbeat"))
-      this.#ticker.restart(MAX_CATCH_UP_TICKS);
+    this.#ticker.advance();
     this.#runOrFail(() => {
       for (const message of messages) this.#step(message);
     });
@@ -151,6 +150,7 @@ export class RaftRunner implements TransportHandler {
     const { core, storage } = this.#options;
     const { last } = message;
     let installed = Promise.resolve();
+    this.#ticker.advance();
     this.#runOrFail(() => {
       this.#step(message);
       const isAccepted = core.base.index === last.index && core.lastPosition.index === last.index;
@@ -169,7 +169,7 @@ export class RaftRunner implements TransportHandler {
   }
 
   onDisconnected(peer: string): void {
-    this.#ticker.restart(1);
+    this.#ticker.advance();
     this.#options.activity.onDisconnected(peer);
     this.#runOrFail(() => this.#options.core.reportDisconnected(peer));
     this.wake();
@@ -205,11 +205,11 @@ export class RaftRunner implements TransportHandler {
       proposals.tick(this.time.nowMs());
       reads.tick(this.time.nowMs());
     });
-    this.wake();
   }
 
   #iterate(): void {
     const { core, proposals, reads } = this.#options;
+    this.#ticker.advance();
     if (!this.#shouldDeferProposals) proposals.submit(core);
     reads.submit(core);
     this.#processReady();
@@ -224,10 +224,13 @@ export class RaftRunner implements TransportHandler {
   }
 
   #processReady(): void {
-    const { core, proposals } = this.#options;
+    const { core, proposals, reads } = this.#options;
     for (let ready = core.ready(); !isIdle(ready); ready = core.ready()) this.#handleReady(ready);
     if (proposals.settle(core)) this.wake();
     this.#updatePeers();
+    // Ticks retry and expire the pending requests.
+    const isQuiet = proposals.isEmpty && reads.isEmpty && !this.#isSingleMemberLeader;
+    if (!this.#isStopped) this.#ticker.sleep(isQuiet ? core.ticksToWake : 1);
     this.#stateChange.check();
   }
 
@@ -252,13 +255,22 @@ export class RaftRunner implements TransportHandler {
     const { proposals, reads, logger, onLeadership } = this.#options;
     const level = view.leaderId === this.#loggedLeaderId ? "debug" : "info";
     logger[level]("raft.leadership", { role: view.role, term: view.term, leader: view.leaderId });
+    if (view.role === "preCandidate") this.#logSilence(this.#loggedLeaderId);
     this.#loggedLeaderId = view.leaderId;
-    this.#ticker.reschedule();
     // Also without a leader, so that the queued proposals share the first write of the next one.
     proposals.resume();
     reads.resume();
     this.wake();
     onLeadership();
+  }
+
+  /** Names the cause of an election. The transport logs a lost connection itself. */
+  #logSilence(peer: string | null): void {
+    const { core, activity, logger, electionMs } = this.#options;
+    const address = core.membership.find(({ id }) => id === peer)?.address;
+    const silentMs = Math.round(activity.silentMs(peer ?? "") ?? 0);
+    if (address !== undefined && silentMs >= electionMs)
+      logger.warn("raft.peer_slow", { peer, address, problem: `no heartbeat for ${silentMs} ms` });
   }
 
   #updatePeers(): void {
@@ -294,6 +306,7 @@ export class RaftRunner implements TransportHandler {
     }
     if (this.#isStopped) return;
     this.#writing = null;
+    this.#ticker.advance();
     this.#runOrFail(() => {
       this.#options.core.persisted(write.id);
       this.#send(write.messages);

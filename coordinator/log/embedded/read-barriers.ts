@@ -31,6 +31,10 @@ export class ReadBarriers {
     this.#timeoutMs = timeoutMs;
   }
 
+  get isEmpty(): boolean {
+    return this.#pendingCount === 0;
+  }
+
   add(nowMs: number): Promise<number> {
     if (this.#pendingCount >= MAX_PENDING_READS)
       return Promise.reject(overloadedError(ACTION, `${this.#pendingCount} reads`));

@@ -9,8 +9,10 @@ export type RaftConfig = {
   readonly random: Random;
   /** Ticks between a leader's heartbeats. */
   readonly heartbeatTicks: number;
+  /** Replaces `heartbeatTicks` while every peer has all entries and has replied to the last heartbeat. */
+  readonly idleHeartbeatTicks?: number | undefined;
   /**
-   * Minimum election timeout. The actual one is random, up to twice as long. A leader steps down after this long
+   * Minimum election timeout. The actual one is up to twice as long. A leader steps down after this long
    * without a quorum, or if a disk write takes this long. Keep it at several times `heartbeatTicks`, and far above the
    * round-trip time and the usual fsync latency.
    */

@@ -63,7 +63,7 @@ export class RaftCore {
   }
 
   /**
-   * Reports that an established connection to a peer closed or went silent, as when its process exits. If the peer is the
+   * Reports that an established connection to a peer closed, as when its process exits. If the peer is the
    * leader, this member campaigns without waiting for the election timeout. Pre-vote prevents disruption while a quorum
    * is still in contact with the leader.
    */
@@ -173,6 +173,11 @@ export class RaftCore {
 
   get term(): number {
     return this.#self.term;
+  }
+
+  /** Without further input, only the last of this many ticks can have an effect. Valid after `ready()`. */
+  get ticksToWake(): number {
+    return this.#roles.ticksToWake;
   }
 
   /** Null if no leader is known. */

@@ -25,14 +25,15 @@ export class RaftLeader {
   readonly #reads = new ReadQueue();
   readonly #acceptedForwards = new Map<string, Position>();
   readonly #transfer: LeadershipTransfer;
-  #ticksToHeartbeat: number;
+  #ticksSinceHeartbeat = 0;
+  /** Nothing was expected from any peer at the last `flush`, so their silence since then does not count. */
+  #isIdle = false;
 
   /** Appends a no-op, because entries of earlier terms commit only with an entry of the current term. */
   constructor(self: LocalMember) {
     this.#self = self;
     this.#replication = new Replication(self);
     this.#transfer = new LeadershipTransfer(self, this.#replication);
-    this.#ticksToHeartbeat = self.config.heartbeatTicks;
     this.#append("noop", [NO_PAYLOAD]);
   }
 
@@ -49,6 +50,11 @@ export class RaftLeader {
   get isRemoved(): boolean {
     const { log, isVoter } = this.#self;
     return !isVoter && log.history.currentIndex <= log.commit;
+  }
+
+  get ticksToHeartbeat(): number {
+    const { heartbeatTicks, idleHeartbeatTicks = heartbeatTicks } = this.#self.config;
+    return (this.#isIdle ? idleHeartbeatTicks : heartbeatTicks) - this.#ticksSinceHeartbeat;
   }
 
   /** Appends all payloads or none. */
@@ -95,11 +101,13 @@ export class RaftLeader {
 
   /** Returns false after an election timeout without a quorum, when another leader may have been elected. */
   tick(): boolean {
-    this.#replication.tick();
-    this.#transfer.tick();
-    if (!this.#replication.hasQuorum) return false;
-    this.#ticksToHeartbeat--;
-    if (this.#ticksToHeartbeat === 0) this.#heartbeat();
+    if (!this.#isIdle) {
+      this.#replication.tick();
+      this.#transfer.tick();
+      if (!this.#replication.hasQuorum) return false;
+    }
+    this.#ticksSinceHeartbeat++;
+    if (this.ticksToHeartbeat <= 0) this.#heartbeat();
     return true;
   }
 
@@ -139,6 +147,10 @@ export class RaftLeader {
       this.#heartbeat();
     }
     this.#replication.flush();
+    this.#isIdle =
+      this.#self.config.idleHeartbeatTicks !== undefined &&
+      this.#transfer.successor === null &&
+      this.#replication.isSettled(this.#reads.round);
   }
 
   /** Call it once the leader's own removal commits. Sends the commit index to the peers and tells one to campaign. */
@@ -176,7 +188,8 @@ export class RaftLeader {
   }
 
   #heartbeat(): void {
-    this.#ticksToHeartbeat = this.#self.config.heartbeatTicks;
+    this.#ticksSinceHeartbeat = 0;
+    this.#isIdle = false;
     this.#replication.heartbeat(this.#reads.round);
     // The leader may be a quorum by itself, possibly since a membership change.
     this.#confirmReads();

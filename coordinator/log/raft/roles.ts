@@ -12,7 +12,7 @@ export type RoleState =
   | { readonly name: "leader"; readonly leader: RaftLeader };
 
 /**
- * Delay between the campaigns of successive voters after the leader disconnects, as a fraction of the election timeout.
+ * Delay between the campaigns of successive voters after the leader is lost, as a fraction of the election timeout.
  * It must cover the previous voter's pre-vote, the fsync of its vote, and its vote request.
  */
 const CAMPAIGN_STAGGER = 1 / 5;
@@ -31,7 +31,7 @@ export class RoleMachine {
   #silentTicks = 0;
   #campaignAfterTicks = 0;
   #ticksToResend = 0;
-  /** True if the connection to the leader closed or went silent, and no message from it has arrived since. */
+  /** True if the connection to the leader closed, and no message from it has arrived since. */
   #isLeaderDisconnected = false;
 
   constructor(self: LocalMember, forwarded: ForwardedRequests) {
@@ -61,6 +61,13 @@ export class RoleMachine {
     if (this.#state.name === "leader") return true;
     const isSilent = this.#silentTicks >= this.#self.config.electionTicks;
     return this.#self.leaderId !== null && !isSilent && !this.#isLeaderDisconnected;
+  }
+
+  /** How many ticks may be delivered together. A follower counts single ticks once a heartbeat is overdue. */
+  get ticksToWake(): number {
+    const { heartbeatTicks, idleHeartbeatTicks = heartbeatTicks } = this.#self.config;
+    if (this.#state.name === "leader") return Math.max(1, this.#state.leader.ticksToHeartbeat);
+    return this.hasLeaderContact ? Math.max(1, idleHeartbeatTicks + heartbeatTicks - this.#silentTicks) : 1;
   }
 
   tick(): void {
@@ -95,19 +102,14 @@ export class RoleMachine {
   }
 
   /**
-   * A closed or silent connection to the leader suggests that it has failed, so followers campaign early. They are staggered
-   * by id to avoid a split vote. The pre-vote fails if a quorum is still in contact with the leader.
+   * A closed connection to the leader suggests that it has failed, so followers campaign early. The pre-vote fails if a
+   * quorum is still in contact with the leader.
    */
   onDisconnected(peer: string): void {
     if (this.#state.name !== "follower" || peer !== this.#self.leaderId) return;
-    const { id, voters, config } = this.#self;
-    const rank = [...voters]
-      .sort()
-      .filter((voter) => voter !== peer)
-      .indexOf(id);
     this.#isLeaderDisconnected = true;
-    const delayTicks = 1 + Math.max(0, rank) * Math.ceil(config.electionTicks * CAMPAIGN_STAGGER);
-    this.#campaignAfterTicks = Math.min(this.#campaignAfterTicks, this.#silentTicks + delayTicks);
+    const afterTicks = this.#silentTicks + 1 + this.#staggerTicks(peer);
+    this.#campaignAfterTicks = Math.min(this.#campaignAfterTicks, afterTicks);
   }
 
   onPreVoteReply(voter: string, isGranted: boolean): void {
@@ -140,6 +142,10 @@ export class RoleMachine {
     this.#self.setLeader(leaderId);
     if (this.#state.name !== "follower") this.becomeFollower(this.#self.term, leaderId);
     this.#restartTimer();
+    // The first voter waits one tick more than the election timeout, so that the others have lost contact too.
+    const { electionTicks, idleHeartbeatTicks = 0 } = this.#self.config;
+    const firstTicks = Math.max(electionTicks + 1, 2 * idleHeartbeatTicks);
+    this.#campaignAfterTicks = Math.min(firstTicks + this.#staggerTicks(leaderId), 2 * electionTicks - 1);
   }
 
   /** Steps down once this leader's own removal or demotion is committed. Source: dissertation, section 4.2.2. */
@@ -157,6 +163,13 @@ export class RoleMachine {
     const { isVoter, log, id, isDiskStalled } = this.#self;
     const isEligible = isVoter || voterIds(log.snapshotMetaAt(log.commit).membership).includes(id);
     return isEligible && !isDiskStalled;
+  }
+
+  /** Followers that lose the same leader campaign in the order of their IDs, which avoids a split vote. */
+  #staggerTicks(leaderId: string): number {
+    const { id, voters, config } = this.#self;
+    const rank = voters.filter((voter) => voter !== leaderId && voter < id).length;
+    return rank * Math.ceil(config.electionTicks * CAMPAIGN_STAGGER);
   }
 
   /** Vote requests are sent, and the member's own vote counts, only after that vote is durable. */

@@ -184,29 +184,36 @@ longTest(
   },
 );
 
-longTest("a silent peer is reported before its connection is given up and opened again", async (context) => {
-  const { one, toAll, warnings, connections } = await startStallingPair(context);
+longTest(
+  "a connection that leaves messages unanswered is logged, given up and opened again",
+  async (context) => {
+    const { one, toAll, warnings, connections } = await startStallingPair(context);
 
-  toAll("pause");
+    toAll("pause");
 
-  await until(() => one.disconnected.length > 0, "it is reported");
-  // The report may start an election, whose cause the operator looks up in the log.
-  assert.match(JSON.stringify(warnings), /raft\.peer_slow.*"peer":"c2".*no keepalive response/);
-  assert.deepEqual(one.unreachable, []);
-  await until(() => connections() === 2, "it has connected again");
-});
+    await until(() => {
+      one.transport.send([heartbeatReply("c1", "c2", 0)]);
+      return warnings.length > 0;
+    }, "it is logged");
+    assert.match(JSON.stringify(warnings), /raft\.peer_slow.*"peer":"c2".*no keepalive response/);
+    // One late ping must not start an election.
+    assert.deepEqual([one.disconnected, one.unreachable], [[], []]);
+    await until(() => connections() === 2, "it has connected again");
+    assert.deepEqual(one.disconnected, ["c2"]);
+  },
+);
 
 longTest(
   "while its own connection is silent, a member sends on the stream that the peer opened",
   async (context) => {
-    const { one, two, toAll } = await startStallingPair(context);
+    const { one, two, toAll, warnings } = await startStallingPair(context);
     two.follow([one]);
     one.transport.send([heartbeatReply("c1", "c2", 0)]);
     two.transport.send([heartbeatReply("c2", "c1", 0)]);
     await until(() => one.messages.length === 1 && two.messages.length === 1, "both are heard");
 
     toAll("pause");
-    await until(() => one.disconnected.length > 0, "the silence is noticed");
+    await until(() => warnings.length > 0, "the silence is noticed");
     one.transport.send([heartbeatReply("c1", "c2", 1)]);
 
     await until(() => two.messages.length === 2, "the message has arrived", 10_000);

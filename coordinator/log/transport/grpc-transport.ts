@@ -46,8 +46,8 @@ export type GrpcTransport = PeerTransport & {
 
 const ALLOW_ALL: MemberRoster = { isMember: () => true, isRemoved: () => false, proofFor: () => NO_PROOF };
 
-/** With a shorter interval, a busy host would look like a dead connection. */
-const KEEPALIVE_MIN_MS = 250;
+/** With a shorter timeout, a busy host would look like a dead connection. */
+const PING_TIMEOUT_MIN_MS = 250;
 /** How long the connection to a removed member stays open, so that it can learn of its removal. */
 const LINGER_MS = 10_000;
 
@@ -89,10 +89,11 @@ class Transport implements GrpcTransport {
       ...options,
       own,
       membershipProof: () => this.#roster.proofFor(memberId),
-      keepaliveMs: Math.max(KEEPALIVE_MIN_MS, options.electionMs / 2),
+      pingTimeoutMs: Math.max(PING_TIMEOUT_MIN_MS, options.electionMs / 2),
       // A peer that gets little CPU time needs several seconds for a new handshake, and cannot vote until then.
       overdueGraceMs: options.electionMs,
       onEnvelope: ({ from, messages, unknownKinds }) => {
+        this.#connections.get(from)?.onHeard();
         if (messages.length > 0) this.#handler?.onMessages(messages);
         if (unknownKinds.length > 0) this.#logUnknown(from, unknownKinds);
       },
@@ -193,7 +194,7 @@ class Transport implements GrpcTransport {
     const connection = this.#connections.get(message.to);
     const inbound = this.#inbound.get(message.to);
     if (inbound !== undefined && connection?.isResponsive !== true) return inbound.queue.push(message);
-    return connection?.queue.push(message) ?? false;
+    return connection?.send(message) ?? false;
   }
 
   async *#accept(

@@ -9,6 +9,7 @@ import type { TlsSource } from "../../../common/tls/source.js";
 import { untilAborted, withAnySignal } from "../../../common/async/any-signal.js";
 import { RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import { coordinatorIdOf } from "../raft-id.js";
+import type { RaftMessage } from "../raft/message.js";
 import type { MemberProblem } from "../replicated-log.js";
 import { refusalOf, verifySender, wrongAddressHint } from "./peer-auth.js";
 import type { LocalIdentity } from "./peer-auth.js";
@@ -26,8 +27,8 @@ export type PeerConnectionOptions = {
   /** Proves membership to a peer that does not know this member yet. */
   readonly membershipProof: () => Uint8Array;
   readonly tls: TlsSource | null;
-  /** The ping interval. A peer that leaves a ping unanswered for this long is reported as disconnected. */
-  readonly keepaliveMs: number;
+  /** If a ping is unanswered for this long, messages take the stream that the peer has opened. */
+  readonly pingTimeoutMs: number;
   /** The connection then stays open for this long. */
   readonly overdueGraceMs: number;
   readonly clock: Clock;
@@ -53,6 +54,8 @@ const RECONNECT_BACKOFF = { firstMs: 50, maxMs: 1_000, jitter: [0.5, 1] } as con
  */
 const SHORT_ATTEMPT = { connectMs: 1_500, handshakeMs: 5_000 } as const;
 const LONG_ATTEMPT_EVERY = 5;
+/** Messages show that a peer is alive, so pings are rare, except after a message that has had no response for a while. */
+const PING = { everyMs: 5_000, afterSilenceMs: 80 } as const;
 /** Attempts per snapshot transfer before the failure is reported to the core, which may start another. */
 const SNAPSHOT_ATTEMPTS = 3;
 
@@ -68,6 +71,9 @@ export class PeerConnection {
   #sending = new AbortController();
   #isConnected = false;
   #isOverdue = false;
+  #client: GrpcClient<typeof RaftService> | null = null;
+  /** When the first message was sent since the peer was last heard. */
+  #unansweredSinceMs = Infinity;
   #refusal: MemberProblem | null = null;
   #failures = 0;
   #problem: string | null = null;
@@ -99,6 +105,19 @@ export class PeerConnection {
   /** Why one side rejected the other, which only an operator can resolve. Otherwise null. */
   get refusal(): MemberProblem | null {
     return this.#refusal;
+  }
+
+  /** Returns false if the message was dropped. */
+  send(message: RaftMessage): boolean {
+    const nowMs = this.#options.clock.monotonicMs();
+    if (nowMs - this.#unansweredSinceMs >= PING.afterSilenceMs) this.#client?.ping();
+    this.#unansweredSinceMs = Math.min(this.#unansweredSinceMs, nowMs);
+    return this.queue.push(message);
+  }
+
+  /** A message from the peer has arrived, on either stream. */
+  onHeard(): void {
+    this.#unansweredSinceMs = Infinity;
   }
 
   /** Skips the current backoff, because the peer is known to be up. */
@@ -134,14 +153,14 @@ export class PeerConnection {
 
   /** @throws ClusterduckError INVALID_ARGUMENT for an invalid address, which may have come from a peer. */
   #connect(onOverdue: (isOverdue: boolean) => void = () => undefined): GrpcClient<typeof RaftService> {
-    const { tls, keepaliveMs, overdueGraceMs } = this.#options;
+    const { tls, pingTimeoutMs, overdueGraceMs } = this.#options;
     const messageBytesMax = MAX_FRAME_BYTES;
     const { id, address } = this.#peer;
     // `member` verifies the server's certificate, since the server sends messages and receives snapshots.
     const member = coordinatorIdOf(id);
     const isShort = this.#failures % LONG_ATTEMPT_EVERY !== 0;
     const timeouts = isShort && !this.#isConnected ? SHORT_ATTEMPT : {};
-    const pings = { keepaliveMs, overdueGraceMs, onOverdue };
+    const pings = { keepaliveMs: PING.everyMs, pingTimeoutMs, overdueGraceMs, onOverdue };
     return createGrpcClient(RaftService, address, { tls, messageBytesMax, member, ...pings, ...timeouts });
   }
 
@@ -196,6 +215,7 @@ export class PeerConnection {
           if (received.from !== this.#peer.id) throw this.#wrongPeerError(received.from);
           if (!isConfirmed) {
             isConfirmed = true;
+            this.#client = client;
             this.#onConnected();
             replaced?.abort();
             void untilAborted(client.outdated).then(onOutdated);
@@ -224,15 +244,13 @@ export class PeerConnection {
     await untilAborted(signal);
   }
 
-  /** An overdue ping to the leader starts an election, so the log must name it as the cause. */
   #onPing(isOverdue: boolean): void {
     this.#isOverdue = isOverdue;
     if (!isOverdue) return;
-    const { logger, keepaliveMs, onDisconnected } = this.#options;
+    const { logger, pingTimeoutMs } = this.#options;
     const { id, address } = this.#peer;
-    const problem = `no keepalive response within ${keepaliveMs} ms`;
+    const problem = `no keepalive response within ${pingTimeoutMs} ms`;
     logger.warn("raft.peer_slow", { peer: id, address, problem });
-    onDisconnected(id);
   }
 
   #onConnected(): void {

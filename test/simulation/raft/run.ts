@@ -237,6 +237,7 @@ function createRandomTier(
     catchUpTicks: pickRandom(random, [1, 5, 1_000]),
     config: {
       heartbeatTicks: 1 + Math.floor(random() * 2),
+      idleHeartbeatTicks: seed % 2 === 0 ? 4 : undefined,
       electionTicks: 8 + Math.floor(random() * 8),
       maxAppendBytes: pickRandom(random, [1, 200, 1024 * 1024]),
       maxInflightMessages: pickRandom(random, [1, 4, 64]),

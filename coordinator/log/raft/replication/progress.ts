@@ -26,6 +26,7 @@ export class PeerProgress {
   #snapshotIndex = 0;
   #silentTicks = 0;
   #hasResponded = false;
+  #owesHeartbeatReply = true;
   /** Never decreases, so a late reply cannot revoke the confirmation of a read. */
   #ackedRound = 0;
   #hasLostEntries = false;
@@ -90,6 +91,15 @@ export class PeerProgress {
   /** Whether the next append needs a reply even if it is empty. */
   get needsReply(): boolean {
     return this.#state !== "replicate" || this.#needsLossCheck;
+  }
+
+  /** Whether the leader expects nothing from the peer, given its last index and heartbeat round. */
+  isSettled(last: number, round: number): boolean {
+    return !this.#owesHeartbeatReply && !this.needsReply && this.#match === last && this.#ackedRound >= round;
+  }
+
+  onHeartbeatSent(): void {
+    this.#owesHeartbeatReply = true;
   }
 
   tick(): void {
@@ -158,6 +168,7 @@ export class PeerProgress {
   /** If the peer's log or commit index is behind, schedules an append in case an earlier one was lost. */
   onHeartbeatReply(round: number, peerCommit: number, last: number, commit: number): void {
     this.#ackedRound = Math.max(this.#ackedRound, round);
+    this.#owesHeartbeatReply = false;
     this.#isProbePaused = false;
     this.#needsLossCheck = this.#match < last || peerCommit < Math.min(commit, this.#match);
   }

@@ -90,7 +90,16 @@ export class Replication {
   }
 
   heartbeat(round: number): void {
-    for (const peer of this.#peers.keys()) this.#self.send(peer, { kind: "heartbeat", round });
+    for (const [peer, progress] of this.#peers) {
+      this.#self.send(peer, { kind: "heartbeat", round });
+      progress.onHeartbeatSent();
+    }
+  }
+
+  isSettled(round: number): boolean {
+    const { index } = this.#self.log.last;
+    for (const progress of this.#peers.values()) if (!progress.isSettled(index, round)) return false;
+    return true;
   }
 
   flush(): void {
