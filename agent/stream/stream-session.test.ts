@@ -43,3 +43,24 @@ test("a stopping agent sends the reports that wait for a busy connection before 
   for await (const { message } of session.requests()) sent.push(message?.case);
   assert.ok(sent.includes("observations"), sent.join());
 });
+
+test("heartbeats leave with another periodic message, as often as before, and go on when that stops", async () => {
+  const clock = new VirtualClock();
+  const { signal } = new AbortController();
+  const session = new StreamSession({ clock, signal } as unknown as StreamSessionOptions);
+  const sentMs = [];
+  session.attach({ onInterval: () => void sentMs.push(clock.monotonicMs()) });
+  const startMs = clock.monotonicMs();
+  session.onWelcome(1_000);
+
+  await clock.advance(330);
+  for (let beat = 0; beat < 6; beat++) {
+    session.shareHeartbeat();
+    session.onMessage();
+    await clock.advance(500);
+  }
+  await clock.advance(500);
+
+  assert.deepEqual(sentMs.map((atMs) => atMs - startMs).slice(0, 4), [0, 330, 1_330, 2_330]);
+  assert.equal(sentMs.length, 5);
+});

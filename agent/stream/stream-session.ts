@@ -44,6 +44,8 @@ const PRIORITIES: readonly RequestCase[] = [
 
 /** How long non-urgent reports wait to be batched. This halves the messages that a coordinator reads. */
 const BATCH_DELAY_MS = 250;
+/** How much earlier or later a heartbeat may leave, so that it can accompany another message. */
+const SHARING_MARGIN_MS = 150;
 /** Longer than a coordinator lets agents wait for admission. */
 const WELCOME_TIMEOUT_MS = 30_000;
 /** The coordinator counts as lost after this many silent heartbeat intervals, but at least `SILENCE_MIN_MS`. */
@@ -93,6 +95,8 @@ export class StreamSession {
   #cancelTimer: () => void;
   #cancelFlush: (() => void) | null = null;
   #flushAtMs = 0;
+  /** Sends the next heartbeat early. Null while none is scheduled. */
+  #nextHeartbeat: { readonly earliestMs: number; readonly send: () => void } | null = null;
 
   /** Paused until the first acknowledgement. */
   readonly #outbox = new Outbox<AgentRequest>({ isPaused: true });
@@ -197,6 +201,12 @@ export class StreamSession {
     if (this.isWelcomed) this.#sendHeartbeat();
   }
 
+  /** Call it with another periodic message. The heartbeat then leaves with that, and both ends wake up once for the two. */
+  shareHeartbeat(): void {
+    const next = this.#nextHeartbeat;
+    if (next !== null && this.#options.clock.monotonicMs() >= next.earliestMs) next.send();
+  }
+
   /** Sends the nodes of a current hello. They replace any that are not sent yet. */
   sendDeclaration(hello: StreamSessionOptions["hello"]): void {
     this.#declarations.set("", hello);
@@ -246,15 +256,18 @@ export class StreamSession {
   }
 
   /** Sends heartbeats, and fails the session if the coordinator's acknowledgements stop. */
-  #runHeartbeat(usualMs: number, intervalMs = usualMs, waitedMs = 0): void {
-    this.#time.tick(usualMs);
+  #runHeartbeat(usualMs: number, intervalMs = usualMs, waitedMs = 0, isShared = false): void {
+    const { clock } = this.#options;
+    const pauseMs = isShared ? usualMs + SHARING_MARGIN_MS : untilRoundMs(clock, usualMs);
+    this.#time.tick(Math.max(usualMs, pauseMs));
     if (waitedMs === 0) {
       for (const { onInterval } of this.#modules) onInterval?.();
       this.#sendHeartbeat();
       // Waiting reports leave with the heartbeat, so their timer need not wake the process.
       this.#flush();
     }
-    this.#cancelTimer = this.#options.clock.after(untilRoundMs(this.#options.clock, usualMs), () => {
+    const onDue = (isNextShared: boolean): void => {
+      this.#cancelTimer();
       const isSlow = this.slowHeartbeatMs > usualMs && !this.needsFastHeartbeats;
       const nextMs = isSlow ? this.slowHeartbeatMs : usualMs;
       // The coordinator had nothing to acknowledge during the longer interval.
@@ -263,9 +276,21 @@ export class StreamSession {
       if (silentMs > Math.max(SILENCE_MIN_MS, HEARTBEATS_MISSED * nextMs)) {
         this.#fail(`No message from the coordinator for ${Math.round(silentMs)} ms`);
       } else {
-        this.#runHeartbeat(usualMs, nextMs, waitedMs + usualMs < nextMs ? waitedMs + usualMs : 0);
+        this.#runHeartbeat(
+          usualMs,
+          nextMs,
+          waitedMs + usualMs < nextMs ? waitedMs + usualMs : 0,
+          isNextShared,
+        );
       }
-    });
+    };
+    const cancel = clock.after(pauseMs, () => onDue(false));
+    const earliestMs = isShared ? clock.monotonicMs() + usualMs - SHARING_MARGIN_MS : -Infinity;
+    this.#nextHeartbeat = { earliestMs, send: () => onDue(true) };
+    this.#cancelTimer = () => {
+      cancel();
+      this.#nextHeartbeat = null;
+    };
   }
 
   #buildHeartbeat(): AgentRequest {

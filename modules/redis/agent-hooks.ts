@@ -57,7 +57,7 @@ class RedisHooks implements AgentHooks {
       random,
       startedMs,
       logger: logger.child("guard"),
-      requestLeases: () => streams().forEach((stream) => stream.requestLease()),
+      requestLeases: (isResting) => streams().forEach((stream) => stream.requestLease(isResting)),
       onFenceChange: (node, change, isObserved) => this.#fenceLog.onFenceChange(node, change, isObserved),
       memories: new Map(Object.entries(core.state().fencing)),
       onMemoryChange: () => saver.saveStateDurably(),

@@ -15,6 +15,8 @@ export const TIMING = {
   wakeMs: 200,
   /** How often an agent checks its server, reports it and renews its lease. */
   heartbeatMs: 300,
+  /** Replaces `heartbeatMs` while all of the agent's clusters just work, if `restsWith` allows it for their leases. */
+  restingBeatMs: 500,
   /** The time that the leader allows an agent to notice that its permit has expired, and to fence its server. */
   fencingMs: 300,
   /** An agent whose last lease is older than this has missed a renewal, and uses the failsafe and the relay. */
@@ -46,3 +48,8 @@ export const TIMING = {
   /** The interval of work that is expensive and not urgent. */
   rareMs: 600_000,
 } as const;
+
+/** Whether a lease is long enough for `restingBeatMs`: it must outlast the loss of a leader after any renewal. */
+export function restsWith(leaseMs: number): boolean {
+  return leaseMs >= TIMING.absentMs + 2 * TIMING.restingBeatMs;
+}

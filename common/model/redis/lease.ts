@@ -106,6 +106,8 @@ export type LeaseResponse = {
   readonly livingRunIds?: readonly string[];
   /** The shortest lease among the request's clusters. 0 if unknown. */
   readonly shortestLeaseMs?: number;
+  /** The agent may use `TIMING.restingBeatMs`. */
+  readonly mayRest?: boolean;
   /** Another coordinator has passed the request on to the leader. */
   readonly isRelayed?: boolean;
 };

@@ -15,6 +15,7 @@ import type { LeaseRequest } from "../../../common/model/redis/lease.js";
 import type { BackupQueue } from "../backup/backup-queue.js";
 import type { FenceLog } from "../fencing/fence-log.js";
 import type { Fencers } from "../fencing/fencers.js";
+import { LeaseRecipient } from "../fencing/lease-recipient.js";
 import { SwitchoverRequests } from "../pre-stop/switchover-requests.js";
 import { decodeBackupOrder, encodeBackupReport } from "../wire/backup.js";
 import { encodeFences } from "../wire/fences.js";
@@ -39,12 +40,14 @@ type StreamParts = {
 /** The Redis messages of one connection attempt to a coordinator. */
 export class AgentRedisStream implements AgentStreamHooks {
   readonly hello: HelloFields;
-  readonly requestLease: () => void;
   readonly sendFences: () => void;
   readonly switchovers: SwitchoverRequests;
   readonly backupUpdates: KeyedLane<BackupUpdate>;
   readonly #parts: StreamParts;
   readonly #leases = new LeaseRequester();
+  readonly #session: StreamSession;
+  readonly #sendLeaseRequest: () => void;
+  readonly #recipient = new LeaseRecipient();
   #challengeMs = 0;
   /** The agent was refused as a duplicate, and has Redis servers to fence. */
   #isDuplicateFencer = false;
@@ -53,9 +56,10 @@ export class AgentRedisStream implements AgentStreamHooks {
     const { lanes } = session;
     const { core, fencers, fenceLog, sentinel } = parts;
     this.#parts = parts;
+    this.#session = session;
     this.hello = { answersSentinel: sentinel !== null, isStandby: fencers.isStandby };
     // The request is built at send time, because the lease counts from then.
-    this.requestLease = lanes.addFlag("leaseRequest", () => {
+    this.#sendLeaseRequest = lanes.addFlag("leaseRequest", () => {
       const request = this.#leaseRequest();
       if (request === null) return null;
       // Failover depends on noticing quickly that a fencing agent is silent.
@@ -77,6 +81,12 @@ export class AgentRedisStream implements AgentStreamHooks {
     });
   }
 
+  requestLease(isResting: boolean): void {
+    if (!this.#recipient.claim(isResting, this.#parts.core.clock.monotonicMs())) return;
+    this.#sendLeaseRequest();
+    if (isResting) this.#session.shareHeartbeat();
+  }
+
   readonly heartbeat = (): AgentHeartbeatFields => ({
     sentinelLimitReached: this.#parts.sentinel?.capacity.reachedLimit ?? 0,
   });
@@ -96,6 +106,7 @@ export class AgentRedisStream implements AgentStreamHooks {
         this.#leases.sendsChanges = message.value.acceptsChanges;
         return fencers.resume(core.state().nodes);
       case "lease":
+        this.#recipient.onResponse();
         return fencers.onLease(this.#leases.expand(message.value));
       case "fencesRecorded":
         fenceLog.onRecorded(message.value.recorded);

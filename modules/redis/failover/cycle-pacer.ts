@@ -12,8 +12,8 @@ const RATES = {
   urgent: { perSecond: 500, burst: 50 },
 } as const;
 
-/** With more clusters than this allows, their rests are longer. */
-const REST_ENDS_PER_SECOND = 10;
+/** With more clusters than this allows, their rests are longer. Confirmed writes rely on the servers' settings. */
+const REST_ENDS_PER_SECOND = { plain: 2, confirmed: 10 } as const;
 
 export type Urgency = keyof typeof RATES;
 
@@ -28,10 +28,13 @@ export class CyclePacer {
   }
 
   /** Reserves the end of a rest: the first whole second from `earliestMs` on that has room. The function releases it. */
-  reserveRestEnd(earliestMs: number): { readonly atMs: number; readonly release: () => void } {
+  reserveRestEnd(
+    earliestMs: number,
+    writes: keyof typeof REST_ENDS_PER_SECOND,
+  ): { readonly atMs: number; readonly release: () => void } {
     const count = (atMs: number): number => this.#restEnds.get(atMs) ?? 0;
     let atMs = Math.ceil(earliestMs / TIMING.secondMs) * TIMING.secondMs;
-    while (count(atMs) >= REST_ENDS_PER_SECOND) atMs += TIMING.secondMs;
+    while (count(atMs) >= REST_ENDS_PER_SECOND[writes]) atMs += TIMING.secondMs;
     this.#restEnds.set(atMs, count(atMs) + 1);
     const release = (): void => {
       if (count(atMs) > 1) this.#restEnds.set(atMs, count(atMs) - 1);

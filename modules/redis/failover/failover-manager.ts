@@ -55,6 +55,7 @@ export class FailoverManager {
       ...options,
       onChange: (cluster) => this.#reconcilers.get(cluster)?.wake(),
       onReport: (cluster) => this.#reconcilers.get(cluster)?.onReport(),
+      isSteady: (cluster) => this.#reconcilers.get(cluster)?.isSteady === true,
     });
     this.#handover = new LeaderHandover(log, options.logger, options.coordinators);
     this.#pacer = new CyclePacer(options.clock);

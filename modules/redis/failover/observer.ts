@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { plansFailover } from "../../../common/config/cluster-types.js";
 import type { CheckConfig } from "../../../common/config/checks/index.js";
 import { nodeKey } from "../../../common/model/node.js";
-import { TIMING } from "../../../common/model/redis/failover-timing.js";
+import { restsWith, TIMING } from "../../../common/model/redis/failover-timing.js";
 import { RedisDriver } from "../client/driver.js";
 import type { ConnectRedis, DriverOptions } from "../client/driver.js";
 import type { Lineage } from "../safety/history.js";
@@ -187,7 +187,8 @@ export class ClusterObserver {
       return -Infinity;
     if (tracker.isKeyCountWorthCommitting(record.replication, nowMs)) return -Infinity;
     // The leader's own probes must have timed out by `down_after`.
-    return oldestMs + Math.min(TIMING.freshMs, policy.downAfterMs / 2);
+    const freshMs = restsWith(policy.downAfterMs) ? TIMING.freshMs + TIMING.restingBeatMs : TIMING.freshMs;
+    return oldestMs + Math.min(freshMs, policy.downAfterMs / 2);
   }
 
   /** The evidence that should be committed now. Null if the committed evidence is recent enough. */

@@ -137,6 +137,10 @@ export class Reconciler {
     ];
   }
 
+  get isSteady(): boolean {
+    return this.#rest.isSteady;
+  }
+
   wake(): void {
     this.#rest.end();
     this.#wakeup.wake();

@@ -32,11 +32,19 @@ export class Rest {
     return this.#end !== null;
   }
 
+  /** Stays true during the cycle between two rests, until the reports that confirmed the last view are too old. */
+  get isSteady(): boolean {
+    return this.#confirmedUntilMs > this.#options.clock.monotonicMs();
+  }
+
   /** Returns whether the cluster may rest after this view. If so, `onChange` is called when the rest is over. */
   begin(view: ClusterView, action: FailoverWait): boolean {
     const dueMs = settingsReadMs(view) + TIMING.settingsMs;
     if (dueMs <= view.nowMs || !isSteady(view, action) || !this.#follow()) return false;
-    this.#end = this.#options.pacer.reserveRestEnd(dueMs);
+    this.#end = this.#options.pacer.reserveRestEnd(
+      dueMs,
+      view.policy.waitReplicas === undefined ? "plain" : "confirmed",
+    );
     this.#watch();
     return true;
   }

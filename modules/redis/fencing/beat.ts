@@ -10,12 +10,14 @@ const CHECKS_PER_TURN = 25;
 
 /** However many servers there are, a lease lasts for this many polls of each. */
 const POLLS_PER_LEASE_MIN = 4;
-const BEATS_PER_POLL_MAX = 3;
 
-/** The most beats that may pass between two polls that a lease depends on. */
-export function beatsWithin(leaseMs: number): number {
-  return Math.max(1, Math.floor(leaseMs / POLLS_PER_LEASE_MIN / TIMING.heartbeatMs));
+/** The longest time between two polls that a lease depends on. */
+export function pollGapMs(leaseMs: number, beatMs: number = TIMING.heartbeatMs): number {
+  return Math.max(1, Math.floor(leaseMs / POLLS_PER_LEASE_MIN / beatMs)) * beatMs;
 }
+
+/** `TIMING.lateMs` for a resting agent. */
+const RESTING_LATE_MS = 1.5 * TIMING.restingBeatMs;
 
 /** Paces the fencers of one agent. They share a timer, because waking the process costs more than checking a server. */
 export class Beat {
@@ -26,8 +28,15 @@ export class Beat {
   #isArmed = false;
   #count = 0;
   #places = 0;
-  /** The time of the pending beat, or else of the last one. */
+  /** The time of the pending beat. */
   #atMs = -Infinity;
+  /** The time of the last beat. */
+  #lastMs = -Infinity;
+  #mayRest = false;
+  /** When the leader last allowed a rest. */
+  #restedMs = -Infinity;
+  /** Wall time minus monotonic time. */
+  #wallOffsetMs = 0;
   #cancel: () => void = () => undefined;
   /** The checks that are due, oldest first. */
   readonly #checks = new Set<() => void>();
@@ -41,13 +50,40 @@ export class Beat {
   get nextAtMs(): number {
     if (this.#isArmed) return this.#atMs;
     // A timer may fire a moment early.
-    const afterMs = Math.max(this.#clock.monotonicMs(), this.#atMs);
-    return nextRoundMs(afterMs, TIMING.heartbeatMs);
+    const afterMs = Math.max(this.#clock.monotonicMs(), this.#lastMs + TIMING.spinMs);
+    // Resting agents beat at the same wall times, so that the leader confirms their leases together.
+    const offsetMs = this.isResting ? this.#wallOffsetMs : 0;
+    return nextRoundMs(afterMs + offsetMs, this.intervalMs) - offsetMs;
+  }
+
+  /** A rest ends when the leader says so, or does not respond. */
+  get isResting(): boolean {
+    return this.#mayRest && this.#clock.monotonicMs() - this.#restedMs < RESTING_LATE_MS;
+  }
+
+  get intervalMs(): number {
+    return this.isResting ? TIMING.restingBeatMs : TIMING.heartbeatMs;
+  }
+
+  /** A response that is older than this has not been renewed in time. The last beat of a rest is still a long one. */
+  get lateMs(): number {
+    const sinceMs = this.#clock.monotonicMs() - this.#restedMs;
+    return sinceMs < RESTING_LATE_MS + TIMING.restingBeatMs ? RESTING_LATE_MS : TIMING.lateMs;
   }
 
   /** The most beats between two polls of a server that just works. */
   get beatsPerPollMax(): number {
-    return Math.min(BEATS_PER_POLL_MAX, beatsWithin(this.shortestLeaseMs));
+    const { intervalMs } = this;
+    return Math.floor(Math.min(TIMING.secondMs, pollGapMs(this.shortestLeaseMs, intervalMs)) / intervalMs);
+  }
+
+  /** Call it for each of the leader's responses. */
+  allowRest(mayRest: boolean): void {
+    this.#mayRest = mayRest;
+    if (!mayRest) return;
+    this.#restedMs = this.#clock.monotonicMs();
+    const offsetMs = Math.round(this.#clock.wallMs() - this.#restedMs);
+    if (Math.abs(offsetMs - this.#wallOffsetMs) > 2 * TIMING.spinMs) this.#wallOffsetMs = offsetMs;
   }
 
   /** A number for `onNextTurn`. */
@@ -63,7 +99,6 @@ export class Beat {
       waiting.delete(callback);
       if (this.#waiting.size > 0) return;
       this.#cancel();
-      if (this.#isArmed) this.#atMs -= TIMING.heartbeatMs;
       this.#isArmed = false;
     };
   }
@@ -102,6 +137,7 @@ export class Beat {
       const due = this.#waiting;
       this.#waiting = new Set();
       this.#isArmed = false;
+      this.#lastMs = this.#atMs;
       this.#count++;
       for (const callback of due) callback();
       if (!this.#isStartingChecks) this.#startChecks();

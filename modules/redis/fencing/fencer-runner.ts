@@ -7,7 +7,7 @@ import type { Logger } from "../../../common/logging/logger.js";
 import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import type { FencingReport, FencingState } from "../../../common/model/redis/lease.js";
 import { hintForReply, replyErrorOf } from "../client/driver.js";
-import { beatsWithin } from "./beat.js";
+import { pollGapMs } from "./beat.js";
 import type { Beat } from "./beat.js";
 import type { Failsafe } from "./failsafe.js";
 import {
@@ -37,6 +37,8 @@ const RETRY_BACKOFF = { firstMs: TIMING.spinMs, maxMs: TIMING.instantMs, factor:
 const QUERY_GAP_PER_SERVER_MS = 3;
 /** An agent with more servers than this checks each of them only in every second or third beat. */
 const CHECKS_PER_BEAT = 100;
+/** The same for the replicas of a resting agent. No failover counts from their last reply. */
+const RESTING_CHECKS_PER_BEAT = 20;
 
 const REASONS: Readonly<Record<FenceReason, string>> = {
   restarted: "the server restarted, and may hold less data than its replicas",
@@ -248,7 +250,7 @@ export class FencerRunner {
     });
   }
 
-  /** More than 1 only for a server that just works, on a host with very many. */
+  /** More than 1 only for a server that just works, on a host with many. */
   #beatsPerCheck(): number {
     const { redis, beat, serverCount = () => 1 } = this.#options;
     const { phase, decision, status } = this.#state;
@@ -257,7 +259,8 @@ export class FencerRunner {
         ? decision.kind === "granted"
         : status?.isLinkUp === true && decision.kind === "refused";
     if (!isWorking || !redis.isResponding) return 1;
-    return Math.max(1, Math.min(Math.ceil(serverCount() / CHECKS_PER_BEAT), beat.beatsPerPollMax));
+    const perBeat = beat.isResting && phase.kind !== "primary" ? RESTING_CHECKS_PER_BEAT : CHECKS_PER_BEAT;
+    return Math.max(1, Math.min(Math.ceil(serverCount() / perBeat), beat.beatsPerPollMax));
   }
 
   async #check(isRoutine: boolean): Promise<void> {
@@ -329,13 +332,13 @@ export class FencerRunner {
   }
 
   #queryPeers(): void {
-    const { clock, failsafe, redis, serverCount = () => 1 } = this.#options;
+    const { clock, beat, failsafe, redis, serverCount = () => 1 } = this.#options;
     const { phase, permit, others } = this.#state;
     const nowMs = clock.monotonicMs();
-    const isLate = phase.kind === "primary" && nowMs - permit.renewedMs >= TIMING.lateMs;
+    const isLate = phase.kind === "primary" && nowMs - permit.renewedMs >= beat.lateMs;
     const gapMs = Math.min(
       (serverCount() - 1) * QUERY_GAP_PER_SERVER_MS,
-      beatsWithin(permit.terms?.leaseMs ?? 0) * TIMING.heartbeatMs - TIMING.overdueMs,
+      pollGapMs(permit.terms?.leaseMs ?? 0) - TIMING.overdueMs,
     );
     const isDue = nowMs - Math.max(this.#queriedMs, permit.renewedMs) >= gapMs;
     if (isDue && others.length > 0 && !redis.hasExited && (isLate || isResumable(this.#state))) {

@@ -12,10 +12,20 @@ import { Fencers } from "./fencers.js";
 import type { FencingMemory } from "../../../agent/stored-types.js";
 
 /** Fencers of writable primaries, and the addresses that they are connected to. */
-function fencersOf(memories: ReadonlyMap<string, FencingMemory> = new Map(), random = seededRandom(1)) {
-  const clock = new VirtualClock();
+function fencersOf(
+  memories: ReadonlyMap<string, FencingMemory> = new Map(),
+  random = seededRandom(1),
+  clock = new VirtualClock(),
+) {
   const open = new Set<string>();
-  const host = { canSave: true, peer: "local", runId: "", requests: 0, stall: undefined };
+  const host = {
+    canSave: true,
+    peer: "local",
+    runId: "",
+    requests: 0,
+    stall: undefined,
+    onRequest: () => {},
+  };
   const connections = [];
   const connect = (addr: string): RedisSocket => {
     open.add(addr);
@@ -53,7 +63,10 @@ function fencersOf(memories: ReadonlyMap<string, FencingMemory> = new Map(), ran
     memories,
     connect,
     logger: silentLogger,
-    requestLeases: () => void host.requests++,
+    requestLeases: () => {
+      host.requests++;
+      host.onRequest();
+    },
     onMemoryChange: async () => host.canSave,
   });
   const assign = (...addrs: readonly string[]): void =>
@@ -293,4 +306,64 @@ test("a primary keeps its terms and its lease when its cluster is renamed", asyn
   await clock.advance(2_000);
   assert.equal(fencers.reports()[0].state, "fenced");
   fencers.close();
+});
+
+/** An agent whose leader grants every request. `sentIn` returns the requests of a period, with their wall times. */
+async function servedAgent(mayRest: boolean, clock = new VirtualClock()) {
+  const { host, fencers, assign, respond } = fencersOf(new Map(), seededRandom(1), clock);
+  const node = { cluster: "cache", addr: "a:1" };
+  const leader = { mayRest, isUp: true };
+  const sent = [];
+  host.onRequest = () => {
+    sent.push({ wallMs: clock.wallMs(), needsRelay: fencers.leaseRequest().needsRelay });
+    const terms = [{ node, id: "1", leaseMs: 5_000, watched: {} }];
+    if (leader.isUp)
+      clock.after(5, () =>
+        respond({ granted: [node], terms, shortestLeaseMs: 5_000, mayRest: leader.mayRest }),
+      );
+  };
+  assign("a:1");
+  void fencers.run(new AbortController().signal);
+  await clock.advance(3_000);
+  const sentIn = async (durationMs: number) => {
+    sent.length = 0;
+    await clock.advance(durationMs);
+    return [...sent];
+  };
+  return { leader, sentIn };
+}
+
+test("an agent rests only while its leader allows that, and neither change makes it ask for a relay", async () => {
+  const { leader, sentIn } = await servedAgent(false);
+  const periods = [];
+
+  for (const mayRest of [false, true, false]) {
+    leader.mayRest = mayRest;
+    const change = await sentIn(3_000);
+    periods.push((await sentIn(6_000)).length);
+    assert.ok(change.every(({ needsRelay }) => !needsRelay));
+  }
+
+  assert.deepEqual(periods, [20, 12, 20]);
+});
+
+test("a resting agent whose leader is lost asks for a relay within a second, and as often as any other", async () => {
+  const { leader, sentIn } = await servedAgent(true);
+
+  leader.isUp = false;
+
+  assert.ok((await sentIn(1_100)).some(({ needsRelay }) => needsRelay));
+  assert.equal((await sentIn(1_500)).length, 5);
+});
+
+test("resting agents send their requests together, whenever they started", async () => {
+  const times = [];
+  for (const offsetMs of [0, 130, 377]) {
+    const clock = new VirtualClock();
+    clock.stepWall(offsetMs);
+    const { sentIn } = await servedAgent(true, clock);
+    times.push(...(await sentIn(5_000)).map(({ wallMs }) => wallMs % 500));
+  }
+
+  assert.ok(Math.max(...times) - Math.min(...times) < 10, times.join());
 });

@@ -29,8 +29,8 @@ export type FencersOptions = Pick<LocalRedisOptions, "connect" | "findProcess"> 
   readonly startedMs?: number;
   readonly random: Random;
   readonly logger: Logger;
-  /** Sends a lease request to all coordinators as soon as possible. */
-  readonly requestLeases: () => void;
+  /** Sends a lease request to all coordinators as soon as possible. Only the leader needs every one of a rest. */
+  readonly requestLeases: (isResting: boolean) => void;
   readonly memories: ReadonlyMap<NodeKey, FencingMemory>;
   /** Saves `Fencers.memories`. Resolves when they are durable, or to false if the write has failed. */
   readonly onMemoryChange: () => Promise<unknown> | void;
@@ -45,6 +45,7 @@ const FORMER_SERVERS_MAX = 100;
 type FencerEntry = {
   /** The current assignment, whose cluster, epoch and checks can change. */
   node: ScheduledNode;
+  key: NodeKey;
   readonly fencer: FencerRunner;
   readonly stopping: AbortController;
 };
@@ -174,7 +175,7 @@ export class Fencers {
   leaseRequest(): LeaseRequest | null {
     if (this.#entries.size === 0) return null;
     const nowMs = this.#options.clock.monotonicMs();
-    const needsRelay = nowMs - this.#directResponseMs >= TIMING.lateMs;
+    const needsRelay = nowMs - this.#directResponseMs >= this.#beat.lateMs;
     return { askedAtMs: this.#timeOriginMs + nowMs, nodes: this.reports(), needsRelay };
   }
 
@@ -188,6 +189,7 @@ export class Fencers {
     if (!lease.isRelayed) this.#directResponseMs = nowMs;
     if (askedMs !== null) this.#objections = lease.objections;
     if (askedMs !== null) this.#beat.shortestLeaseMs = lease.shortestLeaseMs;
+    this.#beat.allowRest(lease.mayRest && !lease.isRelayed);
     const livingRunIds = new Set(lease.livingRunIds);
     for (const { fencer } of this.#entries.values()) fencer.onLiving(livingRunIds);
     const byCluster = groupBy(this.#entries.values(), ({ node }) => node.node.cluster);
@@ -242,6 +244,7 @@ export class Fencers {
     this.#entries.delete(key);
     if (!isSameMode) return stopping.abort();
     entry.node = next;
+    entry.key = nextKey;
     this.#entries.set(nextKey, entry);
     if (!isDeepStrictEqual(next.checks, node.checks)) fencer.reconfigure(next.checks);
     if (nextKey !== key) this.#requestLeases();
@@ -259,7 +262,7 @@ export class Fencers {
   async #renew(signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
     while (!signal.aborted) {
-      if (this.#entries.size > 0) this.#pacer.sendNow();
+      if (this.#entries.size > 0) this.#pacer.sendNow(this.#beat.isResting);
       if (clock.monotonicMs() >= this.#saveRetryAtMs) void this.#save();
       if (this.#entries.size === 0 && this.#saveRetryAtMs === Infinity) await this.#work.wait(signal);
       await clock.sleep(this.#beat.nextAtMs - clock.monotonicMs(), signal);
@@ -273,8 +276,8 @@ export class Fencers {
     const { clock, logger, connect, findProcess } = this.#options;
     const { addr } = node.node;
     const isObserved = node.guard === undefined;
-    const assigned = { node, stopping: new AbortController() };
-    const memory = this.#memoryStoreFor(() => nodeKey(assigned.node.node));
+    const assigned = { node, key: nodeKey(node.node), stopping: new AbortController() };
+    const memory = this.#memoryStoreFor(() => assigned.key);
     const driverFor = (peer: string, onLoss = (): void => undefined): RedisDriver =>
       new RedisDriver({
         addr: peer,

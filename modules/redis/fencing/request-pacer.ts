@@ -12,11 +12,11 @@ const GAP_PER_SERVER_MS = 0.5;
  */
 export class RequestPacer {
   readonly #clock: Clock;
-  readonly #send: () => void;
+  readonly #send: (isResting: boolean) => void;
   readonly #budget = new TokenBucket({ perSecond: 1_000, burst: BURST });
   #cancel: (() => void) | null = null;
 
-  constructor(clock: Clock, send: () => void) {
+  constructor(clock: Clock, send: (isResting: boolean) => void) {
     this.#clock = clock;
     this.#send = send;
   }
@@ -30,9 +30,10 @@ export class RequestPacer {
     else this.sendNow();
   }
 
-  sendNow(): void {
+  sendNow(isResting = false): void {
+    const hasChange = this.#cancel !== null;
     this.#cancel?.();
     this.#cancel = null;
-    this.#send();
+    this.#send(isResting && !hasChange);
   }
 }

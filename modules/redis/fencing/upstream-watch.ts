@@ -20,7 +20,7 @@ export type UpstreamWatchOptions = {
   readonly connect: (addr: string, onLoss: () => void) => Upstream;
   readonly clock: Clock;
   /** Limits the time between two polls while the leader confirms that the primary exists. */
-  readonly beat: Pick<Beat, "beatsPerPollMax">;
+  readonly beat: Pick<Beat, "beatsPerPollMax" | "intervalMs" | "lateMs" | "isResting">;
   /** Saved on disk, so that it survives a restart of the agent. */
   readonly memory: FencingMemoryStore;
   /** Detaches the replica, with `keepsLink` only if its link is down. Repeated at every check until it succeeds. */
@@ -82,10 +82,10 @@ export class UpstreamWatch {
     const silentMs = nowMs - Math.max(this.#reachedMs, this.#livingMs);
     if (this.#hasFailed && silentMs >= TIMING.restartMs) void this.#detach({ keepsLink: false });
     // The connection shows an exit at once, and the primary's own agent notices a stall or a restart first.
+    const { beatsPerPollMax, intervalMs, lateMs, isResting } = this.#options.beat;
     const isConfirmed =
-      this.#replica?.isLinkUp === true && !this.#hasFailed && nowMs - this.#livingMs < TIMING.lateMs;
-    const { beatsPerPollMax } = this.#options.beat;
-    const gapMs = beatsPerPollMax * TIMING.heartbeatMs - TIMING.overdueMs;
+      this.#replica?.isLinkUp === true && !this.#hasFailed && nowMs - this.#livingMs < lateMs;
+    const gapMs = (isResting ? TIMING.settingsMs : beatsPerPollMax * intervalMs) - TIMING.overdueMs;
     if (!isConfirmed || beatsPerPollMax === 1 || nowMs - this.#polledMs > gapMs) void this.#poll(isConfirmed);
   }
 
@@ -99,7 +99,9 @@ export class UpstreamWatch {
     const { runId, offset, atMs } = this.#sighting;
     const silentMs = this.#options.clock.monotonicMs() - atMs;
     // The offset of a working primary would change every report, and the leader reads it itself.
-    return silentMs < TIMING.commandMs ? { runId, silentMs } : { runId, silentMs, offset };
+    return silentMs < TIMING.commandMs || this.#options.beat.isResting
+      ? { runId, silentMs }
+      : { runId, silentMs, offset };
   }
 
   /** A single ID tells the leader nothing that it has not recorded. */

@@ -32,9 +32,9 @@ export type MonitorOptions = ChecklistSources & {
 /** The delay of an evaluation after a change. It batches changes, and keeps probes from competing with a failover. */
 const AFTER_CHANGE_MS = 1_000;
 /** The interval between evaluations. Each one assesses replication and agents; only some inspect the servers. */
-const EVALUATE_MS = { healthy: 5_000, withProblem: 1_000 };
-/** The interval between inspections, which connect to the servers and read their settings. With many clusters it is longer, so that their total cost stays the same. */
-const INSPECT_MS = { healthy: 30_000, withProblem: 10_000, perCluster: 1_000 };
+const EVALUATE_MS = { healthy: 5_000, withProblem: 1_000, perCluster: 500 };
+/** The interval between inspections, which connect to the servers and read their settings. */
+const INSPECT_MS = { healthy: 30_000, withProblem: 10_000, perCluster: 5_000 };
 /** How often denied commands are probed again, unless status reports a server problem. Each probe adds to ACL LOG. */
 const RETRY_DENIED_MS = 600_000;
 /** A problem that also occurs in normal operation, such as during a first sync, must last this long to be reported. */
@@ -137,8 +137,7 @@ export class ClusterMonitor {
       const runIds = new Map(
         nodes.filter(({ addr }) => addr in routes).map(({ addr, runId }) => [addr, runId]),
       );
-      this.#inspectAtMs =
-        startMs + Math.max(INSPECT_MS.healthy, INSPECT_MS.perCluster * (this.#options.clusterCount?.() ?? 1));
+      this.#inspectAtMs = startMs + this.#healthyMs(INSPECT_MS);
       const isReadOnly = cluster.failover === "observe";
       const earlier = retriesDenied ? undefined : inspection;
       [inspection, this.#coordinatorItems] = await Promise.all([
@@ -163,9 +162,14 @@ export class ClusterMonitor {
     if (this.#hasServerProblem() || hasCoordinatorProblem || isUnsettled)
       this.#inspectAtMs = Math.min(this.#inspectAtMs, startMs + INSPECT_MS.withProblem);
     this.#schedule(
-      this.#foundAtMs.size > 0 ? EVALUATE_MS.withProblem : untilRoundMs(clock, EVALUATE_MS.healthy),
+      this.#foundAtMs.size > 0 ? EVALUATE_MS.withProblem : untilRoundMs(clock, this.#healthyMs(EVALUATE_MS)),
     );
     return checklist;
+  }
+
+  /** With many clusters an interval is longer, so that their total cost stays the same. */
+  #healthyMs({ healthy, perCluster }: typeof INSPECT_MS): number {
+    return Math.max(healthy, perCluster * (this.#options.clusterCount?.() ?? 1));
   }
 
   #updateProblems(findings: readonly ReadinessItem[]): void {

@@ -128,7 +128,7 @@ export function isNewProcess({ knownRunId }: FencerState, { runId }: ServerStatu
 /** When the next `tick` is due. A pause ends by itself, so it is repeated throughout a hold. */
 export function nextTickMs(state: FencerState, nowMs: number): number {
   const pauseMs = isWritable(state) ? expiryMs(state.permit, state.others) : Infinity;
-  const dueMs = nowMs < pauseMs ? Math.min(pauseMs, nowMs + TIMING.heartbeatMs) : nowMs + TIMING.overdueMs;
+  const dueMs = nowMs < pauseMs ? Math.min(pauseMs, nowMs + TIMING.freshMs) : nowMs + TIMING.overdueMs;
   return Math.max(nowMs, Math.min(dueMs, deadlineMs(state)));
 }
 
@@ -189,10 +189,12 @@ function onStatus(previous: FencerState, event: EventOf<"status">, nowMs: number
   const known = { ...state, knownRunId: status.runId };
   const primary: FencerState = { ...known, phase: { kind: "primary", stall: null } };
   if (hasRestarted)
-    return event.wasPromoted === true ? onPromoted(primary, nowMs) : fence(state, "restarted");
+    return event.wasPromoted === true
+      ? onPromoted(primary, before.statusMs, nowMs)
+      : fence(state, "restarted");
   if (phase.kind === "fencing") return fence(state, phase.reason);
   if (before.status !== null && phase.kind !== "resuming" && (phase.kind !== "primary" || hasPeriodEnded))
-    return onPromoted(primary, nowMs);
+    return onPromoted(primary, before.statusMs, nowMs);
   if (decision.kind === "refused") return fence(known, "replaced");
   if (before.status === null)
     return {
@@ -216,11 +218,15 @@ function withStoredFence(state: FencerState, { role, replicationId }: ServerStat
     : state;
 }
 
-/** Someone else has promoted the server. Writes stay open for one heartbeat, and are then held until a leader responds. */
-function onPromoted(state: FencerState, nowMs: number): FencerStep {
+/**
+ * Someone else has promoted the server since `seenMs`. Writes stay open until two heartbeats after that, and are then held
+ * until a leader responds.
+ */
+function onPromoted(state: FencerState, seenMs: number, nowMs: number): FencerStep {
   const decision = state.decision.kind === "refused" ? ({ kind: "none" } as const) : state.decision;
   const promoted = withoutTerms({ ...state, decision, promotedMs: nowMs });
-  return { state: awaitRenewal(promoted, nowMs, TIMING.heartbeatMs), effect: "report" };
+  const leftMs = Math.max(TIMING.overdueMs, seenMs + 2 * TIMING.heartbeatMs - nowMs);
+  return { state: awaitRenewal(promoted, nowMs, Math.min(TIMING.heartbeatMs, leftMs)), effect: "report" };
 }
 
 function onNotPrimary(

@@ -141,6 +141,7 @@ function hasSameFigures({ offset, keys, aofBytes }: ServerSample, other: ServerS
 function isSameLease(before: LeaseResponse, lease: LeaseResponse): boolean {
   return (
     before.isRelayed === lease.isRelayed &&
+    before.mayRest === lease.mayRest &&
     before.shortestLeaseMs === lease.shortestLeaseMs &&
     isSameList(before.granted, lease.granted, isSameNode) &&
     isSameList(before.refused, lease.refused, isSameNode) &&

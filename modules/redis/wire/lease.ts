@@ -27,6 +27,7 @@ export function encodeLease(lease: LeaseResponse): Init<typeof pb.LeaseSchema> {
     objections = {},
     livingRunIds = [],
     shortestLeaseMs = 0,
+    mayRest = false,
     isRelayed = false,
   } = lease;
   return {
@@ -38,13 +39,14 @@ export function encodeLease(lease: LeaseResponse): Init<typeof pb.LeaseSchema> {
     objections,
     livingRunIds: [...livingRunIds],
     shortestLeaseMs,
+    mayRest,
     isRelayed,
   };
 }
 
 /** Every granted node gets terms. @throws ClusterduckError INVALID_ARGUMENT for a malformed message. */
 export function decodeLease(lease: pb.Lease): Required<LeaseResponse> {
-  const { askedAtMs, durationMs, objections, livingRunIds, isRelayed } = lease;
+  const { askedAtMs, durationMs, objections, livingRunIds, mayRest, isRelayed } = lease;
   const granted = lease.granted.map(fromNodeRef);
   const termsByNode = new Map(lease.terms.map((terms) => [nodeKey(fromNodeRef(terms.node)), terms]));
   const terms = granted.map((node) => {
@@ -64,6 +66,7 @@ export function decodeLease(lease: pb.Lease): Required<LeaseResponse> {
     objections,
     livingRunIds,
     shortestLeaseMs: fromDuration(lease.shortestLeaseMs, "the shortest lease"),
+    mayRest,
     isRelayed,
   };
 }

@@ -26,7 +26,7 @@ export type SimulatedAgentOptions = {
   readonly zone: string;
   readonly logger: Logger;
   /** Sends the agent's lease request to all coordinators. */
-  readonly requestLeases: (agent: SimulatedAgent, request: LeaseRequest) => void;
+  readonly requestLeases: (agent: SimulatedAgent, request: LeaseRequest, isResting: boolean) => void;
   readonly onLease: (agent: SimulatedAgent, response: LeaseResponse, requestedAtWorldMs: number) => void;
 };
 
@@ -42,6 +42,7 @@ export class SimulatedAgent {
   #fencers!: Fencers;
   #stopping!: AbortController;
   #isRequestScheduled = false;
+  #isResting = false;
   #mode = "auto";
   /** Null while the cluster has its first name and nodes. */
   #assigned: Assignment | null = null;
@@ -73,7 +74,7 @@ export class SimulatedAgent {
       clock: process,
       random: network.random,
       logger,
-      requestLeases: () => this.#scheduleRequest(process),
+      requestLeases: (isResting) => this.#scheduleRequest(process, isResting),
       onFenceChange: (_node, change) => this.fenceChanges.push(change),
       memories: this.#memories,
       onMemoryChange: async () => {
@@ -169,9 +170,11 @@ export class SimulatedAgent {
     this.#fencers.onLease(create(LeaseSchema, encodeLease(response)));
   }
 
-  #scheduleRequest(process: SimulatedProcess): void {
+  #scheduleRequest(process: SimulatedProcess, isResting = false): void {
     // The code of a killed process may still settle a promise, and must not block the requests of the next one.
-    if (this.#isRequestScheduled || process.isDead) return;
+    if (process.isDead) return;
+    this.#isResting = isResting && (this.#isResting || !this.#isRequestScheduled);
+    if (this.#isRequestScheduled) return;
     this.#isRequestScheduled = true;
     process.after(0, () => {
       this.#isRequestScheduled = false;
@@ -181,6 +184,7 @@ export class SimulatedAgent {
       this.#options.requestLeases(
         this,
         decodeLeaseRequest(create(LeaseRequestSchema, encodeLeaseRequest(request))),
+        this.#isResting,
       );
     });
   }

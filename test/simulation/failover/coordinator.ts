@@ -6,6 +6,7 @@ import { nodeKey } from "../../../common/model/node.js";
 import { VERSION } from "../../../common/version.js";
 import { agentChores } from "../../../coordinator/decide/housekeeping.js";
 import type { AgentSessionInfo } from "../../../coordinator/decide/housekeeping.js";
+import { LeaseRecipient } from "../../../modules/redis/fencing/lease-recipient.js";
 import { FailoverManager } from "../../../modules/redis/failover/failover-manager.js";
 import { fencingPolicyOf } from "../../../coordinator/fleet/assignment.js";
 import type { AgentSession } from "../../../coordinator/fleet/fleet.js";
@@ -31,6 +32,7 @@ type Stream = {
   silentMs: number;
   /** When the agent last sent a request, on its own clock. */
   askedMs: number;
+  readonly recipient: LeaseRecipient;
 };
 
 type Session = { -readonly [Key in keyof AgentSessionInfo]: AgentSessionInfo[Key] } & { lostAtMs: number };
@@ -118,7 +120,12 @@ export class SimulatedCoordinator {
         lease: (agentId, response) => {
           const stream = this.#streams.get(agentId);
           const agent = this.#options.agents.find(({ id }) => id === agentId);
-          stream?.down.send(() => stream.agent.run(() => agent?.onLeaseResponse(response)));
+          stream?.down.send(() =>
+            stream.agent.run(() => {
+              stream.recipient.onResponse();
+              agent?.onLeaseResponse(response);
+            }),
+          );
         },
         listen: (listener) => {
           listeners.add(listener);
@@ -130,10 +137,11 @@ export class SimulatedCoordinator {
   }
 
   /** Sends the agent's lease request to this coordinator. */
-  requestLeases(agent: SimulatedAgent, request: LeaseRequest): void {
+  requestLeases(agent: SimulatedAgent, request: LeaseRequest, isResting: boolean): void {
     const known = this.#streams.get(agent.id);
     const stream = known?.agent === agent.process ? known : this.#connect(agent);
     const receiver = this.member.process;
+    if (stream?.recipient.claim(isResting, agent.process.monotonicMs()) === false) return;
     if (stream !== undefined) stream.askedMs = agent.process.monotonicMs();
     stream?.up.send(() =>
       receiver.run(() => {
@@ -186,7 +194,14 @@ export class SimulatedCoordinator {
       onClientReset: () => undefined,
       onServerReset: () => onEnded(true),
     });
-    const stream: Stream = { agent, up, down, silentMs: 0, askedMs: -Infinity };
+    const stream: Stream = {
+      agent,
+      up,
+      down,
+      silentMs: 0,
+      askedMs: -Infinity,
+      recipient: new LeaseRecipient(),
+    };
     // The kernel resets the connection of a process that exits with unread data.
     agent.onExit.add((wasStalled) => {
       const hasUnreadData = wasStalled || agent.monotonicMs() - stream.askedMs < EXIT_MS;

@@ -67,8 +67,8 @@ export class SimulatedInstallation {
           others: addrs.filter((addr) => addr !== redis.addr),
           zone: zones[at] ?? "",
           logger: this.#logger(`agent ${redis.host}`),
-          requestLeases: (agent, request) => {
-            for (const coordinator of this.coordinators) coordinator.requestLeases(agent, request);
+          requestLeases: (agent, request, isResting) => {
+            for (const coordinator of this.coordinators) coordinator.requestLeases(agent, request, isResting);
           },
           onLease,
         }),

@@ -7,7 +7,7 @@
  */
 import type { Clock } from "../../../../common/async/clock.js";
 import { Wakeup } from "../../../../common/async/wakeup.js";
-import { TIMING } from "../../../../common/model/redis/failover-timing.js";
+import { restsWith, TIMING } from "../../../../common/model/redis/failover-timing.js";
 import type {
   GuardedNode,
   LeaseRequest,
@@ -39,6 +39,8 @@ export type LeaseOptions = {
   readonly onChange: (cluster: string) => void;
   /** Called on the leader for every report. */
   readonly onReport?: (cluster: string) => void;
+  /** Whether the cluster just works. */
+  readonly isSteady?: (cluster: string) => boolean;
 };
 
 /** While the primary changes, `holder` gets the lease instead of the committed primary. Null withholds it. */
@@ -62,6 +64,7 @@ export class Leases {
   readonly #unsubscribe: readonly (() => void)[];
   #leaderSinceMs: number;
   #prunedMs = -Infinity;
+  #nextRound: Promise<boolean> | null = null;
 
   constructor(options: LeaseOptions) {
     const { log, fleet, clock } = options;
@@ -176,7 +179,7 @@ export class Leases {
     { askedAtMs, nodes, needsRelay = false }: LeaseRequest,
     relayedBy?: string,
   ): Promise<LeaseResponse | null> {
-    const { log, replica, clock, onChange, onReport } = this.#options;
+    const { log, replica, clock, onChange, onReport, isSteady = () => false } = this.#options;
     const sentMs = this.#reports.date(agentId, askedAtMs);
     const isFresh = (report: AgentReport | undefined): report is AgentReport =>
       report !== undefined && isFreshAt(clock.monotonicMs(), report);
@@ -196,7 +199,8 @@ export class Leases {
     if (!log.leadership().isLeader) return null;
     const clusters = [...new Set(nodes.map(({ node }) => node.cluster))];
     for (const cluster of clusters) onReport?.(cluster);
-    if (!(await this.#confirmLeadership())) return null;
+    const isShared = replica.state.agents.size > 1 && clusters.every(isSteady);
+    if (!(await (isShared ? this.#joinNextRound() : this.#confirmLeadership()))) return null;
     const terms: (LeaseTerms & { readonly node: NodeRef })[] = [];
     const refused: NodeRef[] = [];
     const objections: Record<string, string> = {};
@@ -219,7 +223,8 @@ export class Leases {
     const leasesMs = clusters.map((cluster) => leaseMsOf(failoverPolicyOf(replica.state, cluster)));
     const shortestLeaseMs = leasesMs.length === 0 ? 0 : Math.min(...leasesMs);
     const granted = terms.map(({ node }) => node);
-    return { askedAtMs, granted, refused, terms, objections, livingRunIds, shortestLeaseMs };
+    const mayRest = restsWith(shortestLeaseMs) && clusters.every(isSteady);
+    return { askedAtMs, granted, refused, terms, objections, livingRunIds, shortestLeaseMs, mayRest };
   }
 
   /** Renews a working primary's lease through its server, unless its agent is in contact. Never rejects. */
@@ -252,6 +257,14 @@ export class Leases {
       () => log.leadership().isLeader,
       () => false,
     );
+  }
+
+  /** Resting agents send their requests at the same time, and one quorum round that starts after them serves all. */
+  #joinNextRound(): Promise<boolean> {
+    return (this.#nextRound ??= this.#options.clock.sleep(TIMING.instantMs).then(() => {
+      this.#nextRound = null;
+      return this.#confirmLeadership();
+    }));
   }
 
   /** The longest lease that the primary's agent may hold from any leader. */

@@ -2683,6 +2683,13 @@ export declare type Lease = Message<"clusterduck.v1.Lease"> & {
    * @generated from field: double shortest_lease_ms = 10;
    */
   shortestLeaseMs: number;
+
+  /**
+   * All of the request's clusters just work, so the agent may check its servers and renew their leases less often.
+   *
+   * @generated from field: bool may_rest = 11;
+   */
+  mayRest: boolean;
 };
 
 /**
