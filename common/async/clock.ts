@@ -20,24 +20,31 @@ export interface Clock {
 export const systemClock: Clock = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),
-  // Several times cheaper than `timers/promises` with a signal, which shows in an idle daemon's CPU time.
-  sleep: (durationMs, signal) =>
-    new Promise((resolve) => {
-      if (signal?.aborted === true) return resolve();
-      const wake = (): void => {
-        clearTimeout(timer);
-        signal?.removeEventListener("abort", wake);
-        resolve();
-      };
-      const timer = setTimeout(wake, timerDelayMs(durationMs));
-      signal?.addEventListener("abort", wake);
-    }),
+  sleep: (durationMs, signal) => sleepWith(systemClock, durationMs, signal),
   after: (durationMs, callback) => {
     const timer = setTimeout(callback, timerDelayMs(durationMs));
     return () => clearTimeout(timer);
   },
   deadline: (durationMs, onExpired) => new Deadline(systemClock, durationMs, onExpired).cancel,
 };
+
+/** Several times cheaper than `timers/promises` with a signal, which shows in an idle daemon's CPU time. */
+export function sleepWith(
+  clock: Pick<Clock, "after">,
+  durationMs: number,
+  signal?: AbortSignal,
+): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal?.aborted === true) return resolve();
+    const wake = (): void => {
+      cancel();
+      signal?.removeEventListener("abort", wake);
+      resolve();
+    };
+    const cancel = clock.after(durationMs, wake);
+    signal?.addEventListener("abort", wake);
+  });
+}
 
 /** Callers pass the time until a deadline, which may be over. Node warns outside this range, and fires immediately above it. */
 function timerDelayMs(durationMs: number): number {

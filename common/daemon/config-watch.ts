@@ -10,6 +10,7 @@ import { readConfigText } from "../config/files/read-file.js";
 import { ClusterduckError, messageOf, tryOr } from "../errors.js";
 import type { ErrorCode } from "../errors.js";
 import type { Logger } from "../logging/logger.js";
+import { IdleClock } from "../async/idle-clock.js";
 import { pollPause } from "../async/repeat.js";
 
 export type ConfigWatchOptions = {
@@ -86,9 +87,12 @@ export class ConfigWatch {
       };
     // A pipe can be read only once.
     if ((await stat(path).catch(() => null))?.isFile() === false && !this.#isProjected) return;
+    const idle = new IdleClock(clock);
     while (!signal.aborted) {
+      const before = this.#polledFingerprint;
       await enqueue(() => this.check());
-      await pollPause(clock, POLL_INTERVAL_MS, signal);
+      if (this.#polledFingerprint !== before || this.#pending !== null || this.#isRejected) idle.wake();
+      await pollPause(idle, POLL_INTERVAL_MS, signal);
     }
   }
 

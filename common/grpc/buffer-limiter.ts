@@ -11,7 +11,8 @@ const BYTES_MAX = 128 * 1024 * 1024;
 const CALL_BYTES = 16 * 1024;
 /** The approximate overhead of one buffered chunk. */
 const CHUNK_BYTES = 256;
-const CHECK_INTERVAL_MS = 500;
+/** `idle` applies while no request is buffered. */
+const CHECK_INTERVAL_MS = { idle: 1_000, buffering: 500 } as const;
 
 /** Private fields of a grpc-js call. Undefined if a later version renames them. */
 type GrpcCallInternals = {
@@ -71,20 +72,21 @@ export class BufferLimiter {
     if (tracked !== undefined) tracked.buffers = stream as Buffers;
   }
 
-  #scheduleCheck(): void {
+  #scheduleCheck(intervalMs: number = CHECK_INTERVAL_MS.buffering): void {
     if (this.#isCheckScheduled) return;
     this.#isCheckScheduled = true;
     setTimeout(
       () => {
         this.#isCheckScheduled = false;
-        this.#enforce();
-        if (this.#calls.size > 0) this.#scheduleCheck();
+        const pace = this.#enforce() > 0 ? "buffering" : "idle";
+        if (this.#calls.size > 0) this.#scheduleCheck(CHECK_INTERVAL_MS[pace]);
       },
-      untilRoundMs(systemClock, CHECK_INTERVAL_MS),
+      untilRoundMs(systemClock, intervalMs),
     ).unref();
   }
 
-  #enforce(): void {
+  /** Returns the size of the unread requests. */
+  #enforce(): number {
     const unread = new Map<string, number>();
     const unsent = new Map<string, number>();
     let sum = 0;
@@ -98,10 +100,11 @@ export class BufferLimiter {
       if (callerBytes > this.#bytesMax) resetStream(tracked);
       else unsent.set(tracked.caller, callerBytes);
     }
-    if (sum <= this.#bytesMax) return;
+    if (sum <= this.#bytesMax) return sum;
     const [worstAddress] = [...unread].toSorted(([, left], [, right]) => right - left)[0] ?? [];
     for (const tracked of this.#calls.values())
       if (tracked.address === worstAddress && unreadBytes(tracked) > 0) resetStream(tracked);
+    return sum;
   }
 }
 

@@ -25,7 +25,7 @@ import { readVerdictOf } from "./roles/read-verdict.js";
 import { ReportStore } from "./report-store.js";
 import { NodeEvaluator } from "./node-evaluator.js";
 import type { EvaluatedNode } from "./node-evaluator.js";
-import { NodeTracker } from "./node-tracker.js";
+import { SETTLED_SWEEP_MS, NodeTracker } from "./node-tracker.js";
 import type { TrackedNode } from "./node-tracker.js";
 import { PROBE_MS, ProbePlanner, scheduledNode } from "./probe-planner.js";
 import { SILENCE_MS, tally } from "./tally.js";
@@ -114,13 +114,15 @@ export class Decider {
       const key = nodeKey(report.node);
       const record = this.#context.state.nodes.get(key);
       if (record === undefined) continue;
-      const { settledAt } = this.#tracker.track(key, record, nowMs);
+      const tracked = this.#tracker.track(key, record, nowMs);
+      const { settledAt } = tracked;
       const isRoutine = this.#store.isRoutine(observer, key, report);
       if (!this.#store.receive(observer, report)) continue;
       // A replica's verdict also depends on its primary's reports, and on the state.
       if (!isRoutine) this.#changedAt.set(record.cluster, ++this.#changes);
       const changedAt = Math.max(this.#committedAt, this.#changedAt.get(record.cluster) ?? 0);
       if (settledAt === null || settledAt < changedAt) this.#dirty.add(key);
+      else this.#tracker.postpone(tracked, observer, report);
     }
     return this.#dirty.size > 0;
   }
@@ -337,9 +339,18 @@ export class Decider {
       !hasRoleCheck(cluster) &&
       isPlainlyHealthy(record, evaluated);
     tracked.settledAt = isSettled ? this.#changes : null;
+    tracked.sole = isSettled ? this.#soleSource(evidence, nowMs) : null;
     this.#tracker.reschedule(tracked, record, verdict, nowMs, isSettled ? this.#overdueInMs(evidence) : 0);
     if (!this.#probes.claim(key, tracked, verdict, nowMs)) return null;
     return { node: scheduledNode(record, cluster, this.#context.state.config.value), durationMs: PROBE_MS };
+  }
+
+  #soleSource(evidence: readonly Evidence[], nowMs: number): TrackedNode["sole"] {
+    const [only, other] = evidence.filter(({ isOverdue }) => !isOverdue);
+    if (only === undefined || other !== undefined) return null;
+    const { observer, check } = only;
+    const limitMs = overdueMs(check, this.#store.observer(observer).overloadLevel);
+    return { observer, check: check.id, overdueMs: limitMs, untilMs: nowMs + SETTLED_SWEEP_MS };
   }
 
   #overdueInMs(evidence: readonly Evidence[]): number {

@@ -2,6 +2,7 @@
 import { nextRoundMs } from "../../common/async/repeat.js";
 import { ABSTAIN_LEVEL, freshnessMs } from "../../common/model/assignment.js";
 import type { NodeKey } from "../../common/model/node.js";
+import type { ObservationReport } from "../../common/model/observation.js";
 import type { NodeRecord } from "../state/model.js";
 import type { ReportStore } from "./report-store.js";
 import type { Verdict } from "./verdict.js";
@@ -31,16 +32,25 @@ export type TrackedNode = {
   probedRevision: number;
   /** Set while the node is healthy and nothing is pending: the decider's count of changes at its last evaluation. */
   settledAt: number | null;
+  /** Set for a settled node with one source of evidence, whose routine reports postpone the next evaluation. */
+  sole: {
+    readonly observer: string;
+    readonly check: string;
+    readonly overdueMs: number;
+    readonly untilMs: number;
+  } | null;
   /** When the sweep next selects the node. */
   dueMs: number;
 };
 
 /** A node whose verdict differs from its committed state is evaluated this often. */
 const SWEEP_MS = 250;
+/** The longest time between two sweeps, which also find added and removed nodes. */
+const IDLE_SWEEP_MS = 1_000;
 /** How often a stable node, whose verdict and state agree, is evaluated. */
 export const STABLE_SWEEP_MS = 1_500;
-/** A settled node is evaluated when a report could become overdue, but at least this often, to repeat its vote. */
-const SETTLED_SWEEP_MS = 4_000;
+/** A settled node is evaluated when a report could become overdue, but at least this often, to refresh its figures. */
+export const SETTLED_SWEEP_MS = 10_000;
 /** The most nodes per millisecond that are evaluated while they are stable or lack evidence. */
 const SWEPT_PER_MS = 5;
 /** How long votes include the last report of an observer that left or probed only once. */
@@ -86,6 +96,7 @@ export class NodeTracker {
       probedUntilMs: -Infinity,
       probedRevision: 0,
       settledAt: null,
+      sole: null,
       dueMs: nowMs,
     };
     this.#nodes.set(key, tracked);
@@ -94,15 +105,17 @@ export class NodeTracker {
 
   /** Adds the nodes that need evaluation to `dirty`, and drops removed nodes and old reports. */
   sweep(dirty: Set<NodeKey>, nowMs: number): void {
-    // On a round time, so that every second sweep shares a wake-up with other periodic tasks.
-    this.#nextSweepMs = nextRoundMs(nowMs, SWEEP_MS);
+    this.#nextSweepMs = nextRoundMs(nowMs, IDLE_SWEEP_MS);
     const { nodes } = this.#context.state;
     if (this.#nodes.size !== nodes.size) {
       for (const [key, record] of nodes) this.track(key, record, nowMs);
       for (const [key, tracked] of this.#nodes) if (!nodes.has(key)) tracked.dueMs = nowMs;
     }
     for (const [key, { dueMs }] of this.#nodes) {
-      if (dueMs > nowMs) continue;
+      if (dueMs > nowMs) {
+        this.#sweepBy(dueMs);
+        continue;
+      }
       const record = nodes.get(key);
       if (record === undefined) {
         this.#nodes.delete(key);
@@ -127,6 +140,15 @@ export class NodeTracker {
     // Settled nodes are evaluated together, on whole seconds: the first evaluation after a pause costs as much as ten.
     const settledMs = Math.floor((nowMs + Math.min(overdueInMs, SETTLED_SWEEP_MS)) / 1_000) * 1_000 - nowMs;
     tracked.dueMs = nowMs + Math.max(isStable ? STABLE_SWEEP_MS : SWEEP_MS, spreadMs, settledMs);
+    this.#sweepBy(tracked.dueMs);
+  }
+
+  /** Call it for a routine report on a settled node. */
+  postpone(tracked: TrackedNode, observer: string, { check, takenAtMs }: ObservationReport): void {
+    const { sole } = tracked;
+    if (sole?.observer !== observer || sole.check !== check) return;
+    const dueMs = Math.floor(Math.min(sole.untilMs, takenAtMs + sole.overdueMs) / 1_000) * 1_000;
+    tracked.dueMs = Math.max(tracked.dueMs, dueMs);
   }
 
   /** Records whether too few coordinators have evidence. A node becomes unknown after a long such silence. */
@@ -153,6 +175,11 @@ export class NodeTracker {
       tracked.informedAtMs += stalledMs;
       tracked.roleCheckedAtMs += stalledMs;
     }
+  }
+
+  /** On a round time, so that nodes share a sweep, and sweeps share a wake-up with other periodic tasks. */
+  #sweepBy(dueMs: number): void {
+    this.#nextSweepMs = Math.min(this.#nextSweepMs, Math.ceil(dueMs / SWEEP_MS) * SWEEP_MS);
   }
 
   /** A report is kept at least as long as it counts as fresh. */

@@ -10,7 +10,13 @@ test("a coordinator that stalled for hours times out no agent for it, and detect
   let stalledMs = 0;
   const monotonicMs = (): number => clock.monotonicMs() + stalledMs;
   const agent = (): FleetAgent =>
-    ({ lastMessageAtMs: monotonicMs(), heartbeatIntervalMs: 1_000, connection: {} }) as FleetAgent;
+    ({
+      lastMessageAtMs: monotonicMs(),
+      mayBeSilentUntilMs: 0,
+      guardedRunIds: [],
+      heartbeatIntervalMs: 1_000,
+      connection: {},
+    }) as FleetAgent;
   const [early, late] = [agent(), agent()];
   const silent: FleetAgent[] = [];
   const stop = watchSilence(

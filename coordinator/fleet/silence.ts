@@ -1,6 +1,6 @@
 import type { Clock } from "../../common/async/clock.js";
 import { stalledMs } from "../../common/async/deadline.js";
-import { repeatEvery } from "../../common/async/repeat.js";
+import { nextRoundMs } from "../../common/async/repeat.js";
 import { counted } from "../../common/text/plural.js";
 import type { FleetAgent } from "./agent.js";
 import type { FleetTuning } from "./fleet.js";
@@ -14,11 +14,18 @@ type SilenceHandlers = {
 export function isResponsive(
   agent: FleetAgent,
   nowMs: number,
-  { heartbeatsMissed }: Pick<FleetTuning, "heartbeatsMissed">,
+  tuning: Pick<FleetTuning, "heartbeatsMissed">,
 ): boolean {
+  return nowMs <= responsiveUntilMs(agent, tuning);
+}
+
+function responsiveUntilMs(
+  agent: FleetAgent,
+  { heartbeatsMissed }: Pick<FleetTuning, "heartbeatsMissed">,
+): number {
   // An agent that fences a server never slows its heartbeat.
-  const isExcused = nowMs < agent.mayBeSilentUntilMs && agent.guardedRunIds.length === 0;
-  return isExcused || nowMs - agent.lastMessageAtMs <= heartbeatsMissed * agent.heartbeatIntervalMs;
+  const excusedUntilMs = agent.guardedRunIds.length === 0 ? agent.mayBeSilentUntilMs : -Infinity;
+  return Math.max(excusedUntilMs, agent.lastMessageAtMs + heartbeatsMissed * agent.heartbeatIntervalMs);
 }
 
 /**
@@ -31,22 +38,25 @@ export function watchSilence(
   agents: () => Iterable<FleetAgent>,
   { onSilent, onExpired }: SilenceHandlers,
 ): () => void {
-  const intervalMs = tuning.heartbeatMinMs / 2;
-  let lastCheckMs = clock.monotonicMs();
-  return repeatEvery(clock, intervalMs, () => {
+  let dueMs = nextRoundMs(clock.monotonicMs(), tuning.heartbeatMinMs);
+  const check = (): void => {
     const nowMs = clock.monotonicMs();
-    const extensionMs = stalledMs(nowMs - lastCheckMs, intervalMs);
-    lastCheckMs = nowMs;
+    const extensionMs = stalledMs(nowMs - dueMs, 0);
+    let earliestMs = Infinity;
     for (const agent of [...agents()]) {
       // Capped at now if a message arrived since the stall. Otherwise the next silence would be detected late.
       agent.lastMessageAtMs = Math.min(nowMs, agent.lastMessageAtMs + extensionMs);
       agent.mayBeSilentUntilMs += extensionMs;
-      const silentMs = nowMs - agent.lastMessageAtMs;
       if (agent.connection === null) {
-        if (silentMs > tuning.forgetAfterMs) onExpired(agent);
+        if (nowMs - agent.lastMessageAtMs > tuning.forgetAfterMs) onExpired(agent);
       } else if (!isResponsive(agent, nowMs, tuning)) {
         onSilent(agent, `it missed ${counted(tuning.heartbeatsMissed, "heartbeat")}`);
-      }
+      } else earliestMs = Math.min(earliestMs, responsiveUntilMs(agent, tuning));
     }
-  });
+    const isClose = earliestMs - nowMs < tuning.heartbeatMinMs;
+    dueMs = nextRoundMs(Math.max(nowMs, dueMs), tuning.heartbeatMinMs / (isClose ? 2 : 1));
+    cancel = clock.after(Math.ceil(dueMs - nowMs), check);
+  };
+  let cancel = clock.after(Math.ceil(dueMs - clock.monotonicMs()), check);
+  return () => cancel();
 }

@@ -112,7 +112,7 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers) {
   const triggers = startTriggerRunner({ ...forTriggers, ...ownership, env, dir: join(dataDir, "runs") });
   closers.add(() => triggers.stop(config.triggerStopTimeoutMs));
   const agentRuns = closers.own(new AgentRunDispatcher({ ...forTriggers, fleet }));
-  closers.add(startRestoreRecovery({ ...forTriggers, dataDir }));
+  closers.add(startRestoreRecovery({ ...forTriggers, clock: opened.idleClock, dataDir }));
   closers.own(new FullDiskAlert({ ...forTriggers, dataDir }));
   const alerts = closers.own(new AlertResender(forTriggers));
   closers.add(

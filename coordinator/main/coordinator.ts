@@ -148,6 +148,7 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
       lostAgents: new LostAgentWatch(),
       proxyFailures: new ProxyFailureWatch(config.id, servers.balancers),
       hasKubernetes: config.kubernetes !== undefined,
+      clock: opened.idleClock,
       logger: logger.child("tier"),
     }),
   );

@@ -4,6 +4,7 @@ import type { FileConfig } from "../../common/config/model.js";
 import { parseConfigAsync } from "../../common/config/parse-async.js";
 import { assertCanListen } from "../../common/grpc/server.js";
 import type { Clock } from "../../common/async/clock.js";
+import { IdleClock } from "../../common/async/idle-clock.js";
 import { raceDeadline } from "../../common/async/deadline.js";
 import { openTlsSource } from "../../common/tls/source.js";
 import type { TlsSource } from "../../common/tls/source.js";
@@ -48,6 +49,8 @@ export type OpenedState = {
   readonly gaps: Pick<GapRecorder, "unconfirmedSinceMs">;
   /** The clock for decisions. See `leaderClock`. */
   readonly clock: Clock;
+  /** The same time, for housekeeping. See `IdleClock`. */
+  readonly idleClock: Clock;
   /** Parses a stored or submitted configuration with this coordinator's environment. */
   readonly parseConfig: (yaml: string) => Promise<FileConfig>;
 };
@@ -82,7 +85,8 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
   });
   const steady = steadyClock(clock);
   const commits = closers.own(new CommitMonitor({ log, clock: steady }));
-  const space = config.store === null ? closers.own(new FreeSpaceMonitor(config.dataDir, clock)) : null;
+  const idle = new IdleClock(clock);
+  const space = config.store === null ? closers.own(new FreeSpaceMonitor(config.dataDir, idle)) : null;
   const replica = await openReplica({
     log,
     proposer: commits,
@@ -94,7 +98,9 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
   });
   closers.own(replica);
   const memberReadiness = startRaftMember(options, { tls, passphrase, log, membership, replica }, closers);
-  const watch = closers.own(new TierWatch({ ...forTier, log, commits, space }));
+  const watch = closers.own(new TierWatch({ ...forTier, log, commits, space, onTrouble: idle.wake }));
+  closers.add(log.onLeadership(idle.wake));
+  closers.add(replica.onApplied(idle.wake));
   const decisionClock = leaderClock(steady, () => replica.state.atMs);
   const store = contactFile(config.dataDir);
   const stored = await store.read();
@@ -115,6 +121,7 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
     memberReadiness,
     gaps,
     clock: decisionClock,
+    idleClock: idle.withTimeOf(decisionClock),
     // Relative paths are resolved against the folder of this coordinator's own file.
     parseConfig: (yaml) =>
       parseConfigAsync(yaml, join(dirname(options.source?.path ?? ""), "configuration"), options.env),

@@ -49,7 +49,7 @@ export type TierServices = TierHooks & {
 export async function startTier(parts: TierOptions, closers: Closers): Promise<TierServices> {
   const { options, opened, membership, identity, fileTrouble, modules } = parts;
   const { id, raft, caKey } = options.file.config.coordinator;
-  const { tls, passphrase, log, replica, watch, clock } = opened;
+  const { tls, passphrase, log, replica, watch, clock, idleClock } = opened;
   const { decisions, envoys } = parts.loops;
   const { clients, control, rateLimiter, notes, syncStatuses } = parts.servers;
   const { clusterId, incarnation, founders } = membership.file;
@@ -57,7 +57,14 @@ export async function startTier(parts: TierOptions, closers: Closers): Promise<T
   const self = () => identity.self();
   const boot = bootId();
   const { replaceDeadAfterMs } = raft;
-  const reconciler = new MembershipReconciler({ ...opened, self, clusterId, replaceDeadAfterMs, logger });
+  const reconciler = new MembershipReconciler({
+    ...opened,
+    self,
+    clusterId,
+    replaceDeadAfterMs,
+    clock: idleClock,
+    logger,
+  });
   const base = { id, self, log, state: replica.state, clock, logger };
   const receiver = new VoteReceiver({
     ...base,
@@ -82,7 +89,7 @@ export async function startTier(parts: TierOptions, closers: Closers): Promise<T
     localProxies: () => localProxiesToWire(syncStatuses(), boot, clock.monotonicMs()),
     ownVote: (node) => decisions.ownVote(node),
   });
-  const history = new LeaderHistory({ id, log, replica, watch, clock, logger });
+  const history = new LeaderHistory({ id, log, replica, watch, clock: idleClock, logger });
   closers.add(() => {
     sender.close();
     reconciler.close();
@@ -94,7 +101,7 @@ export async function startTier(parts: TierOptions, closers: Closers): Promise<T
     if (opened.space?.isFull === true) return "the disk is full";
     return parts.loops.triggers.isImpaired() ? "trigger commands cannot start on this host" : null;
   };
-  closers.add(handOverWhenUnfit({ log, watch, fault, clock, logger }));
+  closers.add(handOverWhenUnfit({ log, watch, fault, clock: idleClock, logger }));
   const diskIdAt = ({ id: member, address }: Peer): Promise<string | null> =>
     introduceTo(clients.at(address), address, foundingViewOf(parts, member), {
       version: self().version,

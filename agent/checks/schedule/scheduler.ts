@@ -3,7 +3,7 @@ import { systemClock, type Clock } from "../../../common/async/clock.js";
 import { nextRoundMs } from "../../../common/async/repeat.js";
 import type { CheckConfig } from "../../../common/config/checks/index.js";
 import type { ExecCommandConfig } from "../../../common/config/schema/agent-commands.js";
-import { afterPendingInput } from "../../../common/async/deadline.js";
+import { afterPendingInput, stalledMs } from "../../../common/async/deadline.js";
 import { parseAddress } from "../../../common/model/address.js";
 import type { Address } from "../../../common/model/address.js";
 import { nodeKey, type NodeRef } from "../../../common/model/node.js";
@@ -51,7 +51,7 @@ export type ScheduleOptions = {
   readonly afterReads?: (callback: () => void) => void;
 };
 
-/** How often the event loop delay is sampled, and processes are polled for their exit, while any check is scheduled. */
+/** How often processes are polled for their exit, and the event loop delay is sampled, while a check or a probe needs that. */
 const LOOP_SAMPLE_MS = 100;
 /** A timer that fires this late counts as a stall in the statistics. */
 const STALL_MS = 75;
@@ -91,6 +91,7 @@ class WheelSchedule implements Schedule {
   readonly #loopSample = wheelEntry(() => this.#sampleLoopDelay());
   readonly #overloadUpdate = wheelEntry(() => this.#updateOverload());
   #loopSampleDueMs = 0;
+  readonly #exitListeners = new Set<() => void>();
   #groupMs = groupMsFor(0);
   #overload: ObserverOverload = NO_OVERLOAD;
   #runCount = 0;
@@ -107,6 +108,8 @@ class WheelSchedule implements Schedule {
     this.#processes = processWatcher;
     this.#hostLoad = hostLoadSource;
     this.#wheel = new TimingWheel(clock, (lateMs, nowMs) => {
+      // While samples are rare, every late timer counts as one.
+      if (!this.#samplesOften && stalledMs(lateMs, 0) > 0) this.#loopDelay.add(lateMs, nowMs);
       this.#stalls.onWake(lateMs, nowMs);
       if (lateMs > STALL_MS) this.#stallCount += 1;
     });
@@ -131,7 +134,15 @@ class WheelSchedule implements Schedule {
       evidence: (addr) =>
         this.#processes?.evidence(addr) ?? { state: "unknown", detail: "process monitoring is off" },
       onAlive: (addr) => this.#processes?.rescan(addr),
-      onExit: (addr, listener) => this.#processes?.onExit(addr, listener) ?? (() => {}),
+      onExit: (addr, listener) => {
+        this.#exitListeners.add(listener);
+        this.#scheduleLoopSample(clock.monotonicMs());
+        const cancel = this.#processes?.onExit(addr, listener);
+        return () => {
+          this.#exitListeners.delete(listener);
+          cancel?.();
+        };
+      },
       onRun: () => (this.#runCount += 1),
       onLateness: (lateMs, nowMs) => this.#lateness.add(lateMs, nowMs),
       onFinished: (watch) => this.#remove(watch),
@@ -275,8 +286,15 @@ class WheelSchedule implements Schedule {
       this.#wheel.set(this.#overloadUpdate, nextRoundMs(nowMs, OVERLOAD_UPDATE_MS));
   }
 
+  get #samplesOften(): boolean {
+    return this.#exitListeners.size + this.#probed.size > 0;
+  }
+
   #scheduleLoopSample(nowMs: number): void {
-    this.#wheel.set(this.#loopSample, nextRoundMs(nowMs, LOOP_SAMPLE_MS));
+    this.#wheel.set(
+      this.#loopSample,
+      nextRoundMs(nowMs, this.#samplesOften ? LOOP_SAMPLE_MS : OVERLOAD_UPDATE_MS),
+    );
     this.#loopSampleDueMs = this.#wheel.dueMsOf(this.#loopSample);
   }
 

@@ -24,7 +24,7 @@ export type SocketListener = {
 /** A umask, so that the socket is created with mode 0600. */
 const OWNER_ONLY_UMASK = 0o177;
 const GROUP_MODE = 0o660;
-const CHECK_INTERVAL_MS = 1_000;
+const CHECK_INTERVAL_MS = 5_000;
 
 /**
  * Serves gRPC on a Unix socket that its owner and, optionally, a group can open. A stale socket is replaced. A deleted

@@ -210,11 +210,11 @@ class VoteStream {
 /** Unchanged votes are sent again this often, so that the evidence in a decision is recent. */
 const REPEAT_MS = 1_500;
 /** How often an unchanged healthy vote is sent again. */
-const REPEAT_HEALTHY_MS = 10_000;
+const REPEAT_HEALTHY_MS = 30_000;
 
 type SentVote = { readonly digest: string; readonly atMs: number };
 
-/** Suppresses unchanged votes, which heartbeats keep valid: 10,000 healthy nodes need 1,000 votes per second. */
+/** Suppresses unchanged votes, which heartbeats keep valid. */
 export class VoteDeduplicator {
   readonly #sent = new Map<NodeKey, SentVote>();
 

@@ -61,13 +61,13 @@ test("a vote in the name of another coordinator is rejected", () => {
   });
 });
 
-test("a healthy vote is repeated only after ten seconds, even if its streak grows", () => {
+test("a healthy vote is repeated only after half a minute, even if its streak grows", () => {
   const sent = new VoteDeduplicator();
   const later = aVote({ ballot: { ...aVote().ballot, rule: "agent a1: passed 6 times in a row" } });
 
   assert.equal(sent.claimSend({ node: NODE, vote: aVote() }, 0), true);
   assert.equal(sent.claimSend({ node: NODE, vote: later }, 1_000), false);
-  assert.equal(sent.claimSend({ node: NODE, vote: later }, 10_000), true);
+  assert.equal(sent.claimSend({ node: NODE, vote: later }, 30_000), true);
 });
 
 test("a change that affects the tally or its explanation is sent immediately", () => {

@@ -71,7 +71,7 @@ test("after a crash, the gap starts at the last saved contact", async () => {
   await tier.pass(1_000);
   await tier.elect("a").start("a").pass(10);
 
-  assert.deepEqual(tier.gaps(), [[100.5, 1_102]]);
+  assert.deepEqual(tier.gaps(), [[101, 1_102]]);
 });
 
 test("a leader that was away while another coordinator ran does not erase that time", async () => {

@@ -27,7 +27,7 @@ type GapRecorderOptions = {
   readonly logger: Logger;
 };
 
-const POLL_MS = 500;
+const POLL_MS = 1_000;
 /** After a crash, the gap starts up to this much too early. */
 const SAVE_INTERVAL_MS = 5_000;
 /** A leader that keeps its term records a gap if it was suspended, or could not commit, for this long. */

@@ -24,6 +24,8 @@ export type TierWatchOptions = {
   readonly commits?: Pick<CommitMonitor, "trouble">;
   /** Warns of low disk space. Null if the log is not on this host's disk. */
   readonly space?: Pick<FreeSpaceMonitor, "warning"> | null;
+  /** Called at every poll that finds no leader, or a member that is missing, is joining or has a problem. */
+  readonly onTrouble?: () => void;
   readonly clock: Clock;
   readonly logger: Logger;
 };
@@ -34,9 +36,9 @@ export type NoLeaderReport = {
   readonly consequence: string;
 };
 
-const POLL_MS = 500;
+const POLL_MS = 1_000;
 /** A gap this long between two polls means that this process was stalled. */
-const STALL_MIN_MS = 2 * POLL_MS;
+const STALL_MIN_MS = POLL_MS + 250;
 /** For this long after a stall, the process may still be reading messages that were queued during it. */
 const CATCHING_UP_MS = 500;
 /** Coordinators that restart together are back within this time, so calls should wait for them. */
@@ -198,6 +200,9 @@ export class TierWatch {
       this.#lastStall = { sinceMs: this.#polledAtMs, untilMs: nowMs + CATCHING_UP_MS };
     this.#polledAtMs = nowMs;
     const members = this.members();
+    const hasTrouble = ({ state, trouble, problem, role }: MemberHealth): boolean =>
+      state === "missing" || role !== "voter" || (trouble ?? problem) !== undefined;
+    if (this.#leaderId === null || members.some(hasTrouble)) this.#options.onTrouble?.();
     this.#logMissing(members);
     this.#logProblems(members);
     const isLeaderLost = this.#leaderId === null && this.leadershipMs() > MISSING_AFTER_MS;
