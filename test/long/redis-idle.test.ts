@@ -1,11 +1,17 @@
 /** What an idle cluster costs, counted in commands and messages so that the result does not depend on the machine. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 
 import { commandCounts, numberOf, parseInfo } from "../../common/redis/info-text.js";
+import { atEnd } from "../support/at-end.js";
+import { temporaryFolder } from "../support/coordinator-program.js";
+import { startCoordinatorTier } from "../support/coordinator-tier.js";
 import { startManagedRedis } from "../support/managed-redis.js";
+import { runProgram } from "../support/program.js";
+import { startRedis } from "../support/redis-server.js";
 import { until } from "../support/until.js";
 
 const SECONDS = 10;
@@ -35,13 +41,13 @@ test("an idle cluster causes few commands and messages, also while clients write
   };
   // Per second, for both servers together. The programs' messages include their commands.
   const limits = {
-    infoCommands: 12,
-    commands: 24,
-    redisBytes: 35_000,
-    agentMessages: 25,
-    agentBytes: 1_500,
-    coordinatorMessages: 12,
-    coordinatorBytes: 500,
+    infoCommands: 8,
+    commands: 16,
+    redisBytes: 25_000,
+    agentMessages: 18,
+    agentBytes: 1_200,
+    coordinatorMessages: 8,
+    coordinatorBytes: 400,
   };
   let rates = {};
   const isWithinLimits = async (): Promise<boolean> => {
@@ -62,4 +68,73 @@ test("an idle cluster causes few commands and messages, also while clients write
     Object.values(rates).every((rate) => rate > 0),
     JSON.stringify(rates),
   );
+});
+
+/** Makes a program write how many of its timers have fired, whenever it gets SIGURG. */
+const COUNT_TIMERS = `
+let count = 0;
+for (const name of ["setTimeout", "setInterval"]) {
+  const original = globalThis[name];
+  globalThis[name] = (callback, ...rest) => original((...values) => (count++, callback(...values)), ...rest);
+}
+process.on("SIGURG", () => require("node:fs").writeFileSync(__filename + process.pid, String(count)));
+`;
+
+test("three idle coordinators and their agents send few messages and run few timers", async (t) => {
+  const primary = await startRedis();
+  atEnd(t, () => primary.stop());
+  const replica = await startRedis({ config: { replicaof: primary.addr.replace(":", " ") } });
+  atEnd(t, () => replica.stop());
+  const folder = temporaryFolder(t);
+  const counter = join(folder, "timers.cjs");
+  writeFileSync(counter, COUNT_TIMERS);
+  const env = { ...process.env, NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ""} --require ${counter}` };
+  const yaml =
+    "clusters: {cache: {type: redis, failover: auto, health_checks: [{type: info, require_role: primary, every: 1s}]}}";
+  const tier = await startCoordinatorTier(t, { yaml, env: () => env });
+  await tier.settled();
+  const agents = [primary, replica].map(({ addr }, at) => {
+    const file = join(folder, `a${at}.yaml`);
+    const coordinators = tier.members.map(({ grpc }) => grpc);
+    const agent = {
+      id: `a${at}`,
+      state_dir: `a${at}`,
+      coordinators,
+      dns: false,
+      http: false,
+      nodes: [{ cluster: "cache", addr }],
+    };
+    writeFileSync(file, JSON.stringify({ agent }));
+    const program = runProgram("duck-agent", ["-c", file], env);
+    atEnd(t, () => program.kill());
+    return program;
+  });
+  await agents[0].event(({ event }) => event === "guard.granted");
+  const programs = [...tier.members.map((member) => member.program()), ...agents];
+  const counters = async () => {
+    const total = { messages: 0, timers: 0 };
+    for (const { pid, signal } of programs) {
+      writeFileSync(counter + pid, "");
+      signal("SIGURG");
+      await until(() => readFileSync(counter + pid, "utf8") !== "", "the timers are counted");
+      total.timers += Number(readFileSync(counter + pid, "utf8"));
+      total.messages += sentBy(pid).messages;
+    }
+    return total;
+  };
+  // Per second, for all five programs together.
+  const limits = { messages: 70, timers: 70 };
+  let rates = { messages: 0, timers: 0 };
+  const isWithinLimits = async (): Promise<boolean> => {
+    const before = await counters();
+    await delay(5_000);
+    const after = await counters();
+    rates = { messages: (after.messages - before.messages) / 5, timers: (after.timers - before.timers) / 5 };
+    return rates.messages <= limits.messages && rates.timers <= limits.timers;
+  };
+
+  await until(isWithinLimits, () => `${JSON.stringify(rates)} is within ${JSON.stringify(limits)}`, 120_000);
+
+  t.diagnostic(JSON.stringify(rates));
+  assert.ok(rates.messages > 0 && rates.timers > 0, JSON.stringify(rates));
 });
