@@ -37,15 +37,15 @@ export async function strangersOn(
   if (known.some(({ id }) => id === "")) return [];
   const found = new Map<string, Obstacle>();
   const client = await openClient("Redis", target).catch(() => undefined);
-  client?.onMessage((text) => {
+  const onHello = (text: string): void => {
     const [host, port, id = "", , name] = text.split(",");
     if (name === undefined || known.some((each) => each.id === id)) return;
     found.set(id, {
       message: `another Sentinel, ${reportedAddress(host, port)}, monitors ${target.address} as ${name}`,
       hint: `Run SENTINEL REMOVE ${name} on that Sentinel. If it has just started, wait until the others list it`,
     });
-  });
-  await client?.send("SUBSCRIBE", HELLO_CHANNEL).then(
+  };
+  await client?.subscribe(HELLO_CHANNEL, onHello).then(
     () => delay(LISTEN_MS),
     () => undefined,
   );

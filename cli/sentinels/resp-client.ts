@@ -1,6 +1,4 @@
 /** A connection from duckctl to a Sentinel or a Redis server, whose errors name their cause. */
-import { Redis } from "ioredis";
-
 import { systemClock } from "../../common/async/clock.js";
 import { raceDeadline } from "../../common/async/deadline.js";
 import type { TlsOption } from "../../common/config/checks/common-options.js";
@@ -9,10 +7,16 @@ import { transportReason } from "../../common/grpc/transport-error.js";
 import type { TransportReason } from "../../common/grpc/transport-error.js";
 import { parseAddress } from "../../common/model/address.js";
 import { loadClientTls } from "../../common/tls/client-options.js";
+import { ConnectionError } from "../../common/redis/resp/connection-error.js";
+import { RedisConnection } from "../../common/redis/resp/connection.js";
+import type { RedisEndpoint } from "../../common/redis/resp/connection.js";
+import { ReplyError } from "../../common/redis/resp/reply-reader.js";
 import { SAVE_SENTINEL_ACL } from "../../common/redis/save-hints.js";
 import type { RedisLogin } from "./logins.js";
 
 const REPLY_TIMEOUT_MS = 3_000;
+/** SENTINEL MASTERS has about 1 KiB per primary. */
+const REPLY_BYTES_MAX = 64 * 2 ** 20;
 const TIMED_OUT = Symbol("timed out");
 
 export type RespTarget = { readonly address: string; readonly tls: TlsOption; readonly login: RedisLogin };
@@ -20,7 +24,8 @@ export type RespTarget = { readonly address: string; readonly tls: TlsOption; re
 export interface RespClient {
   /** @throws ClusterduckError COMMAND_FAILED on an error reply or a timeout */
   send(command: string, ...args: readonly string[]): Promise<unknown>;
-  onMessage(listener: (text: string) => void): void;
+  /** Resolves when the server has confirmed the subscription. @throws as `send` */
+  subscribe(channel: string, onMessage: (text: string) => void): Promise<unknown>;
   close(): void;
 }
 
@@ -31,39 +36,37 @@ export async function openClient(
 ): Promise<RespClient> {
   const target = parseAddress(address);
   if (target.kind === "unix") throw invalidArgument(`${kind} address ${address}`, "HOST:PORT");
-  const material = await loadClientTls(tls, target);
-  const redis = new Redis(target.port, target.host, {
-    ...(material === undefined ? {} : { tls: material }),
-    protocol: 2,
-    disableClientInfo: true,
-    lazyConnect: true,
-    enableReadyCheck: false,
-    retryStrategy: () => null,
-    // The deadline of the first command covers connecting.
-    connectTimeout: 0,
-    disconnectTimeout: 0,
-    maxRetriesPerRequest: 0,
-  });
-  let socketError: Error | undefined;
-  redis.on("error", (error: Error) => (socketError ??= error));
-  const send: RespClient["send"] = async (command, ...args) => {
+  const endpoint: RedisEndpoint = {
+    address: target,
+    tls: await loadClientTls(tls, target),
+    skipsHandshake: true,
+    username: undefined,
+    passwords: [],
+    database: 0,
+    isBrief: true,
+  };
+  const connection = new RedisConnection(
+    () => Promise.resolve(endpoint),
+    () => undefined,
+    REPLY_BYTES_MAX,
+  );
+  const request = async (name: string, start: () => Promise<unknown>): Promise<unknown> => {
     try {
+      // The deadline of the first command covers connecting.
       const reply = await raceDeadline(
         systemClock,
         REPLY_TIMEOUT_MS,
-        redis.call(command.toLowerCase(), ...args),
+        connection.open().then(start),
         TIMED_OUT,
       );
       if (reply === TIMED_OUT) throw systemError("ETIMEDOUT", "Command timed out");
       return reply;
     } catch (cause) {
-      const isReply = cause instanceof Error && cause.name === "ReplyError";
-      const error = isReply ? cause : (socketError ?? cause);
+      const isReply = cause instanceof ReplyError;
+      const error = cause instanceof ConnectionError ? (cause.cause ?? cause) : cause;
       // The reply to an unknown command repeats the arguments, which may include a password.
       const detail = messageOf(error).replace(/, with args .*/, "");
-      const failure = isReply
-        ? `rejected ${command === "SENTINEL" ? `SENTINEL ${args[0]}` : command}`
-        : "does not respond";
+      const failure = isReply ? `rejected ${name}` : "does not respond";
       const hint =
         REPLY_HINTS.find(([pattern]) => pattern.test(detail))?.[1] ??
         (isReply ? `Check the log of this ${kind}` : connectionHint(transportReason(error), tls));
@@ -73,17 +76,26 @@ export async function openClient(
       });
     }
   };
+  const send: RespClient["send"] = (command, ...args) =>
+    request(command === "SENTINEL" ? `SENTINEL ${args[0]}` : command, () => connection.send(command, args));
   const { username, password } = login;
   if (password !== undefined)
     await send("AUTH", ...(username === undefined ? [] : [username]), password).catch((thrown: unknown) => {
       if (/without any password configured|no password is set/.test(errorReplyOf(thrown))) return;
-      redis.disconnect();
+      connection.destroy();
       throw thrown;
     });
   return {
     send,
-    onMessage: (listener) => void redis.on("message", (_channel: string, text: string) => listener(text)),
-    close: () => redis.disconnect(),
+    subscribe: (channel, onMessage) =>
+      request(
+        "SUBSCRIBE",
+        () =>
+          new Promise<void>(
+            (resolve, reject) => void connection.subscribe(channel, onMessage, resolve).catch(reject),
+          ),
+      ),
+    close: () => connection.destroy(),
   };
 }
 
@@ -101,7 +113,7 @@ export async function sendOnce(
 /** The server's error reply behind an error of `send`. Empty if the server did not reply. */
 export function errorReplyOf(thrown: unknown): string {
   const cause = thrown instanceof Error ? thrown.cause : undefined;
-  return cause instanceof Error && cause.name === "ReplyError" ? cause.message : "";
+  return cause instanceof ReplyError ? cause.message : "";
 }
 
 export function isAccessDenied(thrown: unknown): boolean {
@@ -123,7 +135,10 @@ const REPLY_HINTS: readonly (readonly [RegExp, string])[] = [
   ],
   [/\bDENIED\b/, "It runs in protected mode. Give it a password, or run duckctl on its host"],
   [/max number of clients/, "Close some of its clients, or raise its maxclients"],
-  [/Protocol error/, "Another kind of server listens on this port. Sentinel's default port is 26379"],
+  [
+    /Protocol error|not valid Redis protocol/,
+    "Another kind of server listens on this port. Sentinel's default port is 26379",
+  ],
 ];
 
 const TLS_HINTS: Partial<Record<TransportReason, string>> = {

@@ -2,8 +2,7 @@
 import type { CheckConfig } from "../config/checks/index.js";
 import { endpointLoader } from "./endpoint.js";
 import { RedisConnection } from "./resp/connection.js";
-import { encodeRequest } from "./resp/encode-command.js";
-import { ReplyError, ReplyReader } from "./resp/reply-reader.js";
+import { ReplyError } from "./resp/reply-reader.js";
 import { joinAddress } from "./role.js";
 
 export const HELLO_CHANNEL = "__sentinel__:hello";
@@ -34,24 +33,17 @@ export function listenToSentinels(listener: HelloListener): Promise<"stopped" | 
       connection.destroy();
       resolve(result);
     };
-    const reader = new ReplyReader((reply) => {
-      reader.resetLimit();
-      if (reply instanceof ReplyError) return end(reply.message.startsWith("BUSY") ? "lost" : "denied");
-      const hello = Array.isArray(reply) && reply[0] === "message" ? parseHello(String(reply[2])) : null;
+    const onMessage = (text: string): void => {
+      const hello = parseHello(text);
       if (hello !== null) onHello(hello);
-    });
-    const onBytes = (bytes: Buffer): void => {
-      try {
-        reader.push(bytes);
-      } catch {
-        end("lost");
-      }
     };
+    const onEnded = (thrown: unknown): void =>
+      end(thrown instanceof ReplyError && !thrown.message.startsWith("BUSY") ? "denied" : "lost");
     if (signal.aborted) return onAbort();
     signal.addEventListener("abort", onAbort);
     connection
       .open()
-      .then(() => connection.takeOver(onBytes).write(encodeRequest("SUBSCRIBE", [HELLO_CHANNEL])))
+      .then(() => connection.subscribe(HELLO_CHANNEL, onMessage).catch(onEnded))
       .catch(() => end("lost"));
   });
 }

@@ -21,12 +21,6 @@ export const VENDORED = [
   ["/re2js/", "RE2", "BSD-3-Clause", "Copyright The RE2 Authors. Copyright 2009 The Go Authors."],
   ["/fast-querystring/lib/internals/", "Node.js querystring", "MIT", "Copyright Node.js contributors."],
   ["/fastify/lib/logger-pino", "pino-http", "MIT", "Copyright (c) 2024 Matteo Collina, David Mark Clements"],
-  [
-    "/ioredis/built/tracing",
-    "OpenTelemetry redis-common",
-    "Apache-2.0",
-    "Copyright The OpenTelemetry Authors",
-  ],
   ["/pino-std-serializers/lib/err-helpers", "pony-cause", "0BSD", "Copyright (c) 2020 Pelle Wessman"],
   ["/uplot/", "Chartist", "MIT", "Copyright (c) 2013 Gion Kunz <gion.kunz@gmail.com>"],
   ["/zod/", "Valibot", "MIT", "Copyright (c) 2023 Fabian Hiller"],

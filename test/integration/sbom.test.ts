@@ -64,7 +64,6 @@ test("the licence file has the notices that are outside the packages' own licenc
 
   assert.match(section("@bufbuild/protobuf "), /Copyright 2008 Google Inc.*Redistributions in binary form/s);
   assert.match(section("abstract-logging "), /James Sumners.*Permission is hereby granted/s);
-  assert.match(section("ioredis "), /Georges Menie/);
   assert.match(section("undici "), /Ethan Arrowood/);
   assert.match(section("The text of Apache-2.0"), /END OF TERMS AND CONDITIONS/);
 });

@@ -9,8 +9,9 @@ import type { ClientTlsOptions } from "../../tls/client-options.js";
 import { certificateExpiryMs } from "../../tls/client-options.js";
 import { LOGIN_WARNINGS } from "../login-failure.js";
 import { ConnectionError, toConnectionError } from "./connection-error.js";
-import { encodeRequest } from "./encode-command.js";
-import { ReplyError, ReplyReader, type RedisReply } from "./reply-reader.js";
+import { encodePipeline, encodeRequest, type BinaryCommand } from "./encode-command.js";
+import { ReplyError, ReplyReader } from "./reply-reader.js";
+import type { BinaryReply, BulkMode, PieceSink, RedisReply } from "./reply-reader.js";
 
 export type RedisEndpoint = {
   readonly address: Address;
@@ -22,6 +23,8 @@ export type RedisEndpoint = {
   readonly proxyProtocol?: ProxyProtocol | false | undefined;
   /** Proxy-safe mode: send only PING and the check's own commands, because Redis proxies disconnect on unknown ones. */
   readonly isBrief: boolean;
+  /** Only connects. The caller logs in itself, and the server gets no command other than the caller's. */
+  readonly skipsHandshake?: boolean;
 };
 
 /** The part of `RedisConnection` that tests replace. */
@@ -39,10 +42,17 @@ export const PROTECTED_MODE =
 /** The connect timeout, in case the caller does not give up earlier. */
 const CONNECT_TIMEOUT_MS = 30_000;
 
-type InFlight = { readonly resolve: (reply: RedisReply) => void; readonly reject: (error: Error) => void };
+type InFlight = {
+  readonly resolve: (reply: BinaryReply) => void;
+  readonly reject: (error: Error) => void;
+  readonly bulkMode: BulkMode;
+};
+
+/** Receives the parts of bulk strings, with the index of their command in the pipeline. */
+export type PipelineSink = (index: number, ...piece: Parameters<PieceSink>) => void;
 
 /**
- * A minimal connection to one Redis server. A health check must see every failure, so it does not reconnect, queue,
+ * The Redis client of all programs: one connection to one server. A health check must see every failure, so it does not reconnect, queue,
  * resend, or wait for a server that is loading. It uses RESP2, because HELLO would lengthen the handshake, and old
  * servers and proxies do not support it.
  */
@@ -50,7 +60,6 @@ export class RedisConnection {
   readonly #loadEndpoint: () => Promise<RedisEndpoint>;
   readonly #onIdleLoss: () => void;
   readonly #reader: ReplyReader;
-  #onRawBytes: ((bytes: Buffer) => void) | null = null;
   /** One per command in flight, oldest first. Redis replies in the same order. */
   readonly #waiters: InFlight[] = [];
   #socket: Socket | null = null;
@@ -80,7 +89,11 @@ export class RedisConnection {
    * @param replyBytesMax Replaces `MAX_REPLY_BYTES`.
    */
   constructor(load: () => Promise<RedisEndpoint>, onIdleLoss: () => void, replyBytesMax?: number) {
-    this.#reader = new ReplyReader((reply) => this.#onReply(reply), replyBytesMax);
+    this.#reader = new ReplyReader(
+      (reply) => this.#onReply(reply),
+      replyBytesMax,
+      () => this.#waiters[0]?.bulkMode ?? "text",
+    );
     this.#loadEndpoint = load;
     this.#onIdleLoss = onIdleLoss;
   }
@@ -125,11 +138,48 @@ export class RedisConnection {
   /** Like `send`, for a command that is encoded once and sent repeatedly. */
   sendBytes(command: Buffer): Promise<RedisReply> {
     return new Promise((resolve, reject) => {
-      const socket = this.#socket;
-      if (socket === null || this.#isEnded || this.#failure !== null) return reject(this.#closeReason());
-      if (this.#waiters.length === 0) this.#reader.resetLimit();
-      this.#waiters.push({ resolve, reject });
-      socket.write(command);
+      // In text mode a reply contains no buffer.
+      this.#enqueue({ resolve: resolve as InFlight["resolve"], reject, bulkMode: "text" }).write(command);
+    });
+  }
+
+  /**
+   * Sends commands with binary arguments. Resolves with one reply per command, including error replies.
+   * @param sink Receives the bulk strings, which are otherwise returned as buffers. If it throws, the connection closes.
+   * @throws ConnectionError
+   */
+  pipeline(commands: readonly BinaryCommand[], sink?: PipelineSink): Promise<readonly BinaryReply[]> {
+    return new Promise((resolve, reject) => {
+      const replies: BinaryReply[] = [];
+      if (commands.length === 0) return resolve(replies);
+      const add = (reply: BinaryReply): void => {
+        if (replies.push(reply) === commands.length) resolve(replies);
+      };
+      const waiter: InFlight = {
+        resolve: add,
+        reject: (error) => (error instanceof ReplyError ? add(error) : reject(error)),
+        bulkMode: sink === undefined ? "binary" : (...piece) => sink(replies.length, ...piece),
+      };
+      const buffers = encodePipeline(commands);
+      const socket = this.#enqueue(waiter, commands.length);
+      for (const buffer of buffers) socket.write(buffer);
+    });
+  }
+
+  /**
+   * Subscribes to a channel for the rest of the connection's life. No other command may follow.
+   * @throws ConnectionError when the connection ends, or the server's ReplyError.
+   */
+  subscribe(channel: string, onMessage: (text: string) => void, onSubscribed?: () => void): Promise<never> {
+    return new Promise((_resolve, reject) => {
+      const resolve = (reply: BinaryReply): void => {
+        this.#reader.resetLimit();
+        this.#waiters.push(waiter);
+        if (Array.isArray(reply) && reply[0] === "message") onMessage(String(reply[2]));
+        else onSubscribed?.();
+      };
+      const waiter: InFlight = { resolve, reject, bulkMode: "text" };
+      this.#enqueue(waiter).write(encodeRequest("SUBSCRIBE", [channel]));
     });
   }
 
@@ -141,13 +191,6 @@ export class RedisConnection {
     } finally {
       this.#socket?.uncork();
     }
-  }
-
-  /** Lets the caller write commands and parse replies itself. `onBytes` must copy what it keeps. */
-  takeOver(onBytes: (bytes: Buffer) => void): Socket {
-    if (this.#socket === null || !this.isOpen) throw this.#closeReason();
-    this.#onRawBytes = onBytes;
-    return this.#socket;
   }
 
   /** Closes the connection now. Commands in flight reject with `reason` or a default error. Idempotent. */
@@ -168,12 +211,20 @@ export class RedisConnection {
     this.destroy(reason);
   }
 
+  /** Assigns the next `count` replies to `waiter`, and returns the socket to write to. @throws ConnectionError */
+  #enqueue(waiter: InFlight, count = 1): Socket {
+    if (this.#socket === null || this.#isEnded || this.#failure !== null) throw this.#closeReason();
+    if (this.#waiters.length === 0) this.#reader.resetLimit();
+    for (let added = 0; added < count; added++) this.#waiters.push(waiter);
+    return this.#socket;
+  }
+
   async #connect(): Promise<void> {
     try {
       const endpoint = await this.#loadEndpoint();
       if (this.#isEnded) throw this.#closeReason();
       await this.#openSocket(endpoint);
-      await this.#handshake(endpoint);
+      if (endpoint.skipsHandshake !== true) await this.#handshake(endpoint);
       if (this.#failure !== null) throw this.#failure;
       this.#isOpen = true;
     } catch (thrown) {
@@ -232,7 +283,6 @@ export class RedisConnection {
 
   #onBytes(bytes: Buffer): void {
     if (this.#isEnded) return;
-    if (this.#onRawBytes !== null) return this.#onRawBytes(bytes);
     try {
       this.#reader.push(bytes);
     } catch (thrown) {
@@ -241,7 +291,7 @@ export class RedisConnection {
     }
   }
 
-  #onReply(received: RedisReply): void {
+  #onReply(received: BinaryReply): void {
     const isProtected = received instanceof ReplyError && /^DENIED .*protected mode/.test(received.message);
     const reply = isProtected ? new ReplyError(PROTECTED_MODE) : received;
     const waiter = this.#waiters.shift();

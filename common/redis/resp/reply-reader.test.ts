@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ConnectionError } from "./connection-error.js";
-import { encodeRequest } from "./encode-command.js";
-import { MAX_REPLY_BYTES, ReplyError, ReplyReader, type RedisReply } from "./reply-reader.js";
+import { encodePipeline, encodeRequest } from "./encode-command.js";
+import { MAX_REPLY_BYTES, ReplyError, ReplyReader } from "./reply-reader.js";
+import type { BinaryReply, BulkMode, RedisReply } from "./reply-reader.js";
 import { fc, runs } from "../../../test/support/properties.js";
 
-function read(chunks: readonly Buffer[]): readonly RedisReply[] {
-  const replies: RedisReply[] = [];
+function read(chunks: readonly Buffer[]): readonly BinaryReply[] {
+  const replies: BinaryReply[] = [];
   const reader = new ReplyReader((reply) => replies.push(reply));
   const shared = Buffer.alloc(MAX_REPLY_BYTES);
   for (const chunk of chunks) {
@@ -89,6 +90,7 @@ test("huge arrays, deep nesting and other protocols are rejected however they ar
     ["*1\r\n".repeat(100)]: /^protocol: .*deep/,
     "HTTP/1.1 400 Bad Request\r\n": /^protocol: .*"H/,
     "$abc\r\n": /^protocol/,
+    "\n": /^protocol/,
     "$2\r\nlong\r\n": /^protocol: .*length/,
     "+OK\rx": /^protocol/,
     ["+".padEnd(70_000, "x")]: /^protocol: .*a line is too long/,
@@ -113,6 +115,64 @@ test("replies beyond the size limit are rejected, and resetLimit restarts the co
   reader.push(full);
 
   assert.throws(() => reader.push(full), { name: "ConnectionError", kind: "tooLarge" });
+});
+
+test("binary and streamed values are the same wherever the input is split", () => {
+  const value = Buffer.from("\xff\r\n\0", "latin1");
+  const input = Buffer.from(
+    "+OK\r\n*3\r\n$4\r\n\xff\r\n\0\r\n*0\r\n*1\r\n:-2\r\n$-1\r\n-ERR no\r\n",
+    "latin1",
+  );
+  for (let size = 1; size <= input.length; size++)
+    for (const isStreamed of [false, true]) {
+      const replies: BinaryReply[] = [];
+      const streamed = Buffer.alloc(value.length);
+      const mode: BulkMode = isStreamed ? (piece, offset) => piece.copy(streamed, offset) : "binary";
+      const reader = new ReplyReader(
+        (reply) => replies.push(reply),
+        Infinity,
+        () => mode,
+      );
+
+      for (let at = 0; at < input.length; at += size) reader.push(input.subarray(at, at + size));
+
+      assert.deepEqual(replies, [
+        "OK",
+        [isStreamed ? null : value, [], [-2]],
+        null,
+        new ReplyError("ERR no"),
+      ]);
+      assert.equal(streamed.equals(value), isStreamed);
+    }
+});
+
+test("a reader without a size limit accepts arrays and values of any size", () => {
+  const lengths: number[] = [];
+  const sink: BulkMode = (_piece, _offset, length) => lengths.push(length);
+
+  new ReplyReader(
+    () => undefined,
+    Infinity,
+    () => sink,
+  ).push(Buffer.from("*30000000\r\n$9000000000\r\nab"));
+
+  assert.deepEqual(lengths, [9e9]);
+});
+
+test("a pipeline is encoded byte for byte, with short and long binary arguments", () => {
+  const [short, long] = [Buffer.of(0xff, 0), Buffer.alloc(5_000, 0xfe)];
+
+  const bytes = Buffer.concat(
+    encodePipeline([
+      ["SET", short, long],
+      ["SELECT", 3],
+    ]),
+  );
+
+  assert.equal(
+    bytes.toString("latin1"),
+    `*3\r\n$3\r\nSET\r\n$2\r\n\xff\0\r\n$5000\r\n${"\xfe".repeat(5_000)}\r\n*2\r\n$6\r\nSELECT\r\n$1\r\n3\r\n`,
+  );
 });
 
 test("a command is encoded with the length of each argument in bytes", () => {

@@ -17,6 +17,13 @@ const DOLLAR = 0x24;
 const ASTERISK = 0x2a;
 
 export type RedisReply = string | number | null | ReplyError | readonly RedisReply[];
+/** A reply whose bulk strings may be buffers. */
+export type BinaryReply = Buffer | string | number | null | ReplyError | readonly BinaryReply[];
+
+/** Receives the part at `offset` of a bulk string of `length` bytes. It must copy what it keeps. */
+export type PieceSink = (piece: Buffer, offset: number, length: number) => void;
+/** Whether a bulk string becomes UTF-8 text or a buffer. With a sink it is never held in memory, and its reply is null. */
+export type BulkMode = "text" | "binary" | PieceSink;
 
 /** An error reply: the server is alive, but rejected the command. */
 export class ReplyError extends Error {
@@ -24,31 +31,46 @@ export class ReplyError extends Error {
 }
 
 /** An array whose elements have not all arrived. */
-type OpenArray = { readonly items: RedisReply[]; readonly length: number };
+type OpenArray = { readonly items: BinaryReply[]; readonly length: number };
+/** A bulk string of which `offset` bytes have arrived. */
+type OpenBulk = {
+  readonly target: Buffer | PieceSink;
+  readonly isText: boolean;
+  readonly length: number;
+  offset: number;
+};
 
 /**
  * An incremental RESP2 parser (https://redis.io/docs/latest/develop/reference/protocol-spec/). The limits above bound
  * its memory, even if a peer sends endless data or declares a billion elements.
  */
 export class ReplyReader {
-  readonly #onReply: (reply: RedisReply) => void;
+  readonly #onReply: (reply: BinaryReply) => void;
   readonly #bytesMax: number;
-  /** Received bytes that are not parsed yet: the start of a line or of a bulk string. */
-  #parts: Buffer[] = [];
-  #partsBytes = 0;
-  /** The size of the incomplete bulk string. `#parts` are not concatenated before they reach it. */
-  #neededBytes = 0;
+  readonly #bulkMode: () => BulkMode;
+  /** Received bytes that are not parsed yet: the start of a line, or of a bulk string's CRLF. */
+  #rest: Buffer | null = null;
+  #bulk: OpenBulk | null = null;
   readonly #arrays: OpenArray[] = [];
   #receivedBytes = 0;
 
-  constructor(onReply: (reply: RedisReply) => void, bytesMax = MAX_REPLY_BYTES) {
+  /**
+   * @param bytesMax Infinity also lifts the limit on the elements of an array.
+   * @param bulkMode Called at the start of each bulk string.
+   */
+  constructor(
+    onReply: (reply: BinaryReply) => void,
+    bytesMax = MAX_REPLY_BYTES,
+    bulkMode: () => BulkMode = asText,
+  ) {
     this.#onReply = onReply;
     this.#bytesMax = bytesMax;
+    this.#bulkMode = bulkMode;
   }
 
   /** No reply is partly received. */
   get isIdle(): boolean {
-    return this.#partsBytes === 0 && this.#arrays.length === 0;
+    return this.#rest === null && this.#bulk === null && this.#arrays.length === 0;
   }
 
   /** Restarts the count towards the size limit. */
@@ -58,38 +80,27 @@ export class ReplyReader {
 
   /**
    * Parses received bytes. The caller may reuse `chunk` afterwards.
-   * @throws ConnectionError `protocol` or `tooLarge`. The reader is unusable after that.
+   * @throws ConnectionError `protocol` or `tooLarge`, or what a sink throws. The reader is unusable after that.
    */
   push(chunk: Buffer): void {
     this.#receivedBytes += chunk.length;
     if (this.#receivedBytes > this.#bytesMax) throw tooLarge(this.#bytesMax);
-    let bytes = chunk;
-    if (this.#partsBytes > 0) {
-      this.#buffer(chunk);
-      if (this.#partsBytes < this.#neededBytes) return;
-      bytes = Buffer.concat(this.#parts, this.#partsBytes);
-      this.#parts = [];
-      this.#partsBytes = 0;
-    }
+    const bytes = this.#rest === null ? chunk : Buffer.concat([this.#rest, chunk]);
+    this.#rest = null;
     let at = 0;
     while (at < bytes.length) {
-      const next = this.#readValue(bytes, at);
-      if (next === -1) return this.#buffer(bytes.subarray(at));
+      const next = this.#bulk === null ? this.#readValue(bytes, at) : this.#readPiece(this.#bulk, bytes, at);
+      if (next === -1) break;
       at = next;
     }
+    if (at < bytes.length) this.#rest = Buffer.from(bytes.subarray(at));
   }
 
-  #buffer(bytes: Buffer): void {
-    this.#parts.push(Buffer.from(bytes));
-    this.#partsBytes += bytes.length;
-  }
-
-  /** Parses one value. Returns the offset of the next one, or -1 if this one is incomplete. */
+  /** Parses the line that starts a value. Returns the offset at which to continue, or -1 if the line is incomplete. */
   #readValue(bytes: Buffer, at: number): number {
     const lineEnd = bytes.indexOf(CR, at + 1);
     if (lineEnd === -1 || lineEnd + 1 >= bytes.length) {
       if (bytes.length - at > MAX_LINE_BYTES) throw protocolError("a line is too long");
-      this.#neededBytes = 0;
       // Fail early on an invalid type byte instead of waiting for the end of the line.
       if (!isTypeByte(bytes[at])) throw protocolError(excerpt(bytes, at));
       return -1;
@@ -107,7 +118,7 @@ export class ReplyReader {
         this.#emit(parseInteger(bytes, at, lineEnd));
         return next;
       case DOLLAR:
-        return this.#readBulkString(bytes, at, next, parseInteger(bytes, at, lineEnd));
+        return this.#openBulk(bytes, next, parseInteger(bytes, at, lineEnd));
       case ASTERISK:
         this.#openArray(parseInteger(bytes, at, lineEnd));
         return next;
@@ -116,25 +127,47 @@ export class ReplyReader {
     }
   }
 
-  #readBulkString(bytes: Buffer, at: number, from: number, length: number): number {
+  #openBulk(bytes: Buffer, from: number, length: number): number {
     if (length < 0) {
       this.#emit(null);
       return from;
     }
     if (length > this.#bytesMax) throw tooLarge(this.#bytesMax);
-    const next = from + length + 2;
-    if (next > bytes.length) {
-      this.#neededBytes = next - at;
-      return -1;
+    const mode = this.#bulkMode();
+    const isText = mode === "text";
+    const end = from + length;
+    // Most text arrives in one chunk, and needs no copy.
+    if (isText && bytes[end] === CR && bytes[end + 1] === LF) {
+      this.#emit(bytes.toString("utf8", from, end));
+      return end + 2;
     }
-    if (bytes[next - 2] !== CR || bytes[next - 1] !== LF)
+    const target = typeof mode === "function" ? mode : Buffer.allocUnsafe(length);
+    this.#bulk = { target, isText, length, offset: 0 };
+    return from;
+  }
+
+  /** Reads the next part of a bulk string, or its CRLF. Returns the offset at which to continue, or -1. */
+  #readPiece(bulk: OpenBulk, bytes: Buffer, at: number): number {
+    const { target, isText, length, offset } = bulk;
+    if (offset < length) {
+      const end = Math.min(bytes.length, at + length - offset);
+      if (typeof target === "function") target(bytes.subarray(at, end), offset, length);
+      else bytes.copy(target, offset, at, end);
+      bulk.offset += end - at;
+      return end;
+    }
+    if (at + 2 > bytes.length) return -1;
+    if (bytes[at] !== CR || bytes[at + 1] !== LF)
       throw protocolError("a bulk string does not match its declared length");
-    this.#emit(bytes.toString("utf8", from, from + length));
-    return next;
+    this.#bulk = null;
+    if (typeof target === "function") this.#emit(null);
+    else this.#emit(isText ? target.toString() : target);
+    return at + 2;
   }
 
   #openArray(length: number): void {
-    if (length > MAX_ELEMENTS) throw protocolError("an array has more than a million elements");
+    if (length > MAX_ELEMENTS && this.#bytesMax !== Infinity)
+      throw protocolError("an array has more than a million elements");
     if (this.#arrays.length === MAX_DEPTH)
       throw protocolError(`arrays are nested more than ${MAX_DEPTH} levels deep`);
     if (length < 0) this.#emit(null);
@@ -143,7 +176,7 @@ export class ReplyReader {
   }
 
   /** Adds a complete value to the innermost open array, or emits it as the reply. */
-  #emit(value: RedisReply): void {
+  #emit(value: BinaryReply): void {
     let complete = value;
     for (let array = this.#arrays.at(-1); array !== undefined; array = this.#arrays.at(-1)) {
       array.items.push(complete);
@@ -153,6 +186,10 @@ export class ReplyReader {
     }
     this.#onReply(complete);
   }
+}
+
+function asText(): BulkMode {
+  return "text";
 }
 
 function isTypeByte(byte: number | undefined): boolean {

@@ -1,7 +1,7 @@
 /** Measures what a resync would destroy, where offsets cannot show it. The primary gets only short read commands. */
 import { ReplyError } from "../../../common/redis/resp/reply-reader.js";
+import type { BinaryReply } from "../../../common/redis/resp/reply-reader.js";
 import type { BinaryConnection } from "./binary-connection.js";
-import type { BinaryReply } from "./binary-reader.js";
 import { inspectKeys, scanKeys } from "./scan-keys.js";
 import type { ScannedKey } from "./scan-keys.js";
 import { digestValue, replyField } from "./value-digest.js";

@@ -3,10 +3,10 @@
  * for us, so the file is assembled from DUMP payloads, which use the RDB encoding.
  * Source: https://redis.io/docs/latest/commands/dump/
  */
+import type { PieceSink } from "../../../common/redis/resp/reply-reader.js";
 import type { BackupFile } from "./backup-file.js";
 import { assertNoErrors } from "./binary-connection.js";
 import type { BinaryConnection } from "./binary-connection.js";
-import type { PieceSink } from "./binary-reader.js";
 import { scanKeys } from "./scan-keys.js";
 import type { ScannedKey } from "./scan-keys.js";
 

@@ -4,8 +4,8 @@
  */
 import { createHash } from "node:crypto";
 import { ReplyError } from "../../../common/redis/resp/reply-reader.js";
+import type { BinaryReply } from "../../../common/redis/resp/reply-reader.js";
 import type { BinaryConnection } from "./binary-connection.js";
-import type { BinaryReply } from "./binary-reader.js";
 import { nextPageSize } from "./scan-keys.js";
 
 /** An element includes its position if that matters, so elements can be digested in any order. */
