@@ -25,7 +25,6 @@ import type { FollowTlsOptions } from "./follow-tls.js";
 import { ObservationBuffer } from "./observation-buffer.js";
 import { StreamSession } from "./stream-session.js";
 import type { AgentRequest, StreamSessionOptions } from "./stream-session.js";
-import { useDirectCodec } from "../../common/grpc/codec/direct-codec.js";
 import type { AgentInbound } from "./stream-hooks.js";
 
 /** Opens the stream to one coordinator. Tests substitute their own. */
@@ -37,7 +36,6 @@ export type ConnectStream = (
 
 /** Opens a new connection per attempt, so that each uses the current certificate. `tls` is null for plaintext. */
 export function connectGrpc(tls: TlsSource | null, follow?: FollowTlsOptions): ConnectStream {
-  useDirectCodec(AgentService.method.connect.input, AgentService.method.connect.output);
   return async function* (address, requests, signal) {
     const client = createGrpcClient(AgentService, address, {
       ...STREAM_LIMITS,

@@ -5,7 +5,7 @@
 import { constants } from "node:http2";
 import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
 import type { DescMessage, DescMethod, DescService, Message } from "@bufbuild/protobuf";
-import { create } from "@bufbuild/protobuf";
+import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { systemClock } from "../async/clock.js";
 import { ClusterduckError } from "../errors.js";
 import type { TlsSource } from "../tls/source.js";
@@ -26,7 +26,6 @@ import {
 } from "./sockets/tls-connector.js";
 import { TransportError } from "./transport-error.js";
 import { explainWrongPort } from "./sockets/wrong-port.js";
-import { deserializeMessage, serializeMessage } from "./codec/message-codec.js";
 
 export type GrpcClientOptions = GrpcConnectionOptions & {
   /** The largest response accepted. Default: 16 MiB, because responses list whole clusters. */
@@ -304,7 +303,7 @@ function cancelled(address: string, signal: AbortSignal | undefined): Clusterduc
 
 function decode(desc: DescMessage, bytes: Uint8Array, address: string): Message {
   try {
-    return deserializeMessage(desc, bytes);
+    return fromBinary(desc, bytes);
   } catch (cause) {
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
@@ -318,7 +317,7 @@ function decode(desc: DescMessage, bytes: Uint8Array, address: string): Message 
 }
 
 function encode(desc: DescMessage, init: MessageFields): Buffer {
-  const message = serializeMessage(desc, init);
+  const message = toBinary(desc, create(desc, init));
   const bytes = Buffer.allocUnsafe(PREFIX_BYTES + message.length);
   bytes.writeUInt8(0);
   bytes.writeUInt32BE(message.length, 1);

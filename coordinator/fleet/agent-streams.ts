@@ -35,7 +35,6 @@ import type { ObserverCandidate } from "./observers.js";
 import { watchSilence } from "./silence.js";
 import { Storm } from "./storm.js";
 import type { ServeAgent } from "./workers/relayed-call.js";
-import { useDirectCodec } from "../../common/grpc/codec/direct-codec.js";
 
 export type FleetOptions = PublisherOptions & {
   /** This program's version. Agents of another major version are refused. */
@@ -73,7 +72,6 @@ export class FleetServer implements Fleet {
   #host: (HostLocation & { readonly readAtMs: number }) | null = null;
 
   constructor(options: FleetOptions) {
-    useDirectCodec(AgentService.method.connect.input, AgentService.method.connect.output);
     const { replica, clock } = options;
     this.#options = options;
     this.#tuning = { ...FLEET_TUNING, ...options.tuning };

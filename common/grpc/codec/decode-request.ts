@@ -1,8 +1,7 @@
-import { ScalarType } from "@bufbuild/protobuf";
+import { fromBinary, ScalarType } from "@bufbuild/protobuf";
 import type { DescMessage, Message } from "@bufbuild/protobuf";
 import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
 import { ClusterduckError } from "../../errors.js";
-import { deserializeMessage } from "./message-codec.js";
 
 /** The most fields in one request. Enough for 10,000 nodes with a few attributes each. */
 const FIELDS_MAX = 100_000;
@@ -15,7 +14,7 @@ const NUMBERS_BYTES = 16;
 export function decodeRequest(desc: DescMessage, bytes: Uint8Array): Message {
   try {
     if (bytes.length > COUNTED_FROM_BYTES) assertFieldLimit(desc, bytes);
-    return deserializeMessage(desc, bytes);
+    return fromBinary(desc, bytes);
   } catch (cause) {
     const problem = cause instanceof TooManyFields ? `has more than ${FIELDS_MAX} fields` : "is malformed";
     throw new ClusterduckError("INVALID_ARGUMENT", `Cannot read a ${desc.name}: the message ${problem}`, {

@@ -1,7 +1,7 @@
 /** Encodes large responses without stalling the event loop, and shared responses only once. */
+import { create, toBinary } from "@bufbuild/protobuf";
 import type { DescMessage } from "@bufbuild/protobuf";
 import { nextTurn } from "../../async/next-turn.js";
-import { serializeMessage } from "./message-codec.js";
 
 /** The number of list items encoded per event loop turn, which takes a few milliseconds. */
 const SLICE_LENGTH = 500;
@@ -17,7 +17,7 @@ export function markShared<Response extends object>(response: Response): Respons
 
 export function encodeResponse(desc: DescMessage, response: Record<string, unknown>): Uint8Array {
   const cached = sharedEncodings.get(response);
-  const bytes = cached ?? serializeMessage(desc, response);
+  const bytes = cached ?? toBinary(desc, create(desc, response));
   if (cached === null) sharedEncodings.set(response, bytes);
   return bytes;
 }

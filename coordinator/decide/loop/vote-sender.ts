@@ -11,8 +11,7 @@ import type { Logger } from "../../../common/logging/logger.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../../common/model/node.js";
 import { toUint64 } from "../../../common/wire/values.js";
-import { ReportRequestSchema } from "../../../proto/gen/clusterduck/v1/tier_pb.js";
-import type { LocalProxySchema } from "../../../proto/gen/clusterduck/v1/tier_pb.js";
+import type { LocalProxySchema, ReportRequestSchema } from "../../../proto/gen/clusterduck/v1/tier_pb.js";
 import type { ReplicatedLog } from "../../log/replicated-log.js";
 import type { RunningMember } from "../../members/identity.js";
 import type { MemberClients } from "../../members/member-clients.js";
@@ -21,7 +20,6 @@ import type { MemberVote } from "../context.js";
 import type { SelfReport } from "../../members/health/tier-health.js";
 import { encodeSelfReport, encodeVote } from "./vote-wire.js";
 import type { NodeVote } from "./vote-wire.js";
-import { useDirectCodec } from "../../../common/grpc/codec/direct-codec.js";
 
 type VoteSenderOptions = {
   readonly self: () => RunningMember;
@@ -60,7 +58,6 @@ export class VoteSender {
   readonly #failures = new RepeatFilter();
 
   constructor(options: VoteSenderOptions) {
-    useDirectCodec(ReportRequestSchema);
     this.#options = options;
     this.#unsubscribe = options.log.onLeadership(() => this.#connectToLeader());
     this.#connectToLeader();

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { create, toBinary } from "@bufbuild/protobuf";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { WireType } from "@bufbuild/protobuf/wire";
-import { ClusterduckError, tryOr } from "../../../common/errors.js";
+import { ClusterduckError } from "../../../common/errors.js";
 import { RaftEnvelopeSchema, RaftMessageSchema } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { ProposalRefusal } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import { fc, runs } from "../../../test/support/properties.js";
@@ -12,8 +12,7 @@ import { encodeMembership } from "../raft/membership/membership.js";
 import type { Member, Membership } from "../raft/membership/membership.js";
 import type { RaftMessage, MessageBody } from "../raft/message.js";
 import { decodeEnvelopeBytes, encodeEnvelopeBytes } from "../../../test/support/raft/envelope-bytes.js";
-import { decodeEnvelope, encodeEnvelope } from "./codec.js";
-import { directCodec } from "../../../common/grpc/codec/direct-codec.js";
+import { decodeEnvelope } from "./codec.js";
 
 const index = fc.oneof(fc.nat(5), fc.nat(), fc.constant(Number.MAX_SAFE_INTEGER - 10));
 const positiveIndex = index.map((value) => value + 1);
@@ -137,39 +136,6 @@ test("corrupted bytes either decode or fail with INVALID_ARGUMENT", () => {
   });
 
   fc.assert(property, runs(2_000));
-});
-
-test("the direct codec agrees with the protobuf library of older peers, also on damaged input", () => {
-  const codec = directCodec(RaftEnvelopeSchema);
-  const property = fc.property(
-    index,
-    body,
-    id,
-    fc.nat(),
-    fc.nat(255),
-    (term, content, clusterId, at, value) => {
-      const messages: readonly RaftMessage[] = [{ from: "c1", to: "c2", term, ...content }];
-      const fields = encodeEnvelope({ clusterId, from: "c1", to: "c2", messages });
-      const bytes = toBinary(RaftEnvelopeSchema, create(RaftEnvelopeSchema, fields));
-      const offset = at % bytes.length;
-
-      assert.deepEqual(new Uint8Array(codec.encode(fields)), bytes);
-      for (const input of [
-        bytes,
-        bytes.with(offset, value),
-        bytes.slice(0, offset),
-        Uint8Array.of(...bytes, ...bytes),
-      ]) {
-        const expected = tryOr<unknown>(() => fromBinary(RaftEnvelopeSchema, input), "malformed");
-        assert.deepEqual(
-          tryOr<unknown>(() => codec.decode(input), "malformed"),
-          expected,
-        );
-      }
-    },
-  );
-
-  fc.assert(property, runs(300));
 });
 
 const SOME = { index: 3n, term: 2n };

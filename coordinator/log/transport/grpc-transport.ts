@@ -1,5 +1,4 @@
 import type { Clock } from "../../../common/async/clock.js";
-import { useDirectCodec } from "../../../common/grpc/codec/direct-codec.js";
 import { RefusalLog } from "../../../common/grpc/refusal-log.js";
 import { bindService } from "../../../common/grpc/service.js";
 import type { BoundService, CallContext } from "../../../common/grpc/service.js";
@@ -7,11 +6,7 @@ import { ClusterduckError } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logging/logger.js";
 import type { Random } from "../../../common/async/random.js";
 import type { TlsSource } from "../../../common/tls/source.js";
-import {
-  ExchangeRequestSchema,
-  ExchangeResponseSchema,
-  RaftService,
-} from "../../../proto/gen/clusterduck/v1/raft_pb.js";
+import { RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { ExchangeRequest } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import { coordinatorIdOf } from "../raft-id.js";
 import type { RaftMessage, MessageOf } from "../raft/message.js";
@@ -56,7 +51,6 @@ const LINGER_MS = 10_000;
  * stream while that is responsive, and otherwise on the stream that the peer opened.
  */
 export function createGrpcTransport(options: GrpcTransportOptions): GrpcTransport {
-  useDirectCodec(ExchangeRequestSchema, ExchangeResponseSchema);
   return new Transport(options);
 }
 

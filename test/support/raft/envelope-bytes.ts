@@ -1,16 +1,13 @@
 /** Serializes Raft envelopes as the gRPC transport does. */
+import { create, toBinary } from "@bufbuild/protobuf";
 import { decodeRequest } from "../../../common/grpc/codec/decode-request.js";
-import { registerCodec, serializeMessage } from "../../../common/grpc/codec/message-codec.js";
 import { decodeEnvelope, encodeEnvelope } from "../../../coordinator/log/transport/codec.js";
 import type { ReceivedEnvelope } from "../../../coordinator/log/transport/codec.js";
-import { directCodec } from "../../../common/grpc/codec/direct-codec.js";
 import { RaftEnvelopeSchema } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { RaftEnvelope } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 
-registerCodec(RaftEnvelopeSchema, directCodec(RaftEnvelopeSchema));
-
 export function encodeEnvelopeBytes(envelope: Parameters<typeof encodeEnvelope>[0]): Uint8Array {
-  return new Uint8Array(serializeMessage(RaftEnvelopeSchema, encodeEnvelope(envelope)));
+  return toBinary(RaftEnvelopeSchema, create(RaftEnvelopeSchema, encodeEnvelope(envelope)));
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT if the envelope is malformed. */
