@@ -1,4 +1,4 @@
-/** Churn for the soak test: adds and removes every kind of short-lived object, always under a new name. */
+/** Churn for the soak test: adds and removes every kind of short-lived object under new names. */
 import { randomBytes } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { mkdir, rm } from "node:fs/promises";
@@ -13,47 +13,53 @@ import { createGrpcClient } from "../../../common/grpc/client.js";
 import type { ServiceClient } from "../../../common/grpc/service.js";
 import { silentLogger } from "../../../common/logging/logger.js";
 import { systemRandom } from "../../../common/async/random.js";
-import { MAX_AUDIT, MAX_FORMER_CONFIGS } from "../../../coordinator/state/bounds.js";
+import { MAX_AUDIT } from "../../../coordinator/state/bounds.js";
 import { ControlService } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { AggregatedDiscoveryService } from "../../../proto/gen/envoy/service/discovery/v3/ads_pb.js";
 import { LoadReportingService } from "../../../proto/gen/envoy/service/load_stats/v3/lrs_pb.js";
 import type { CoordinatorTier, TierProcess } from "../../support/coordinator-tier.js";
 import { AGENT_MODULES } from "../../../bin/src/agent-modules.js";
+import type { FleetTier } from "./fleet-tier.js";
 
 type Control = ServiceClient<typeof ControlService>;
 type Cleanup = () => unknown;
 
+const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;
 /** Objects are removed this many rounds after they were added. */
 const LIFETIME_ROUNDS = 3;
 /** Generous, because the coordinators may have no leader while the machine is overloaded. */
-const RETRY_FOR_MS = 300_000;
+const RETRY_FOR_MS = 60_000;
 const FILLING_LANES = 20;
 const CLUSTERS = "type.googleapis.com/envoy.config.cluster.v3.Cluster";
 
 export class FleetChurn {
   readonly #tier: CoordinatorTier;
-  readonly #yamlOf: (round: number) => string;
+  readonly #fleet: FleetTier;
+  readonly #hasFastClock: boolean;
   readonly #clients = new Map<string, { readonly call: Control; close(): void }>();
   readonly #cleanupsByRound: (readonly Cleanup[])[] = [];
   /** Operations that failed despite retries, counted by error message. */
   readonly failures = new Map<string, number>();
   round = 0;
+  #lastChange: Promise<unknown> = Promise.resolve();
 
-  constructor(tier: CoordinatorTier, yamlOf: (round: number) => string) {
-    this.#tier = tier;
-    this.#yamlOf = yamlOf;
-    for (const { id, grpc } of tier.members) this.#clients.set(id, createGrpcClient(ControlService, grpc));
+  /** Without a fast clock, disconnected agents and Envoys would not expire during the run. */
+  constructor(fleet: FleetTier, { hasFastClock }: { readonly hasFastClock: boolean }) {
+    this.#tier = fleet.coordinators;
+    this.#fleet = fleet;
+    this.#hasFastClock = hasFastClock;
+    for (const { id, grpc } of this.#tier.members)
+      this.#clients.set(id, createGrpcClient(ControlService, grpc));
   }
 
-  /** Fills the bounded history lists first, because their normal growth would look like a leak. */
-  async fillHistory(): Promise<void> {
-    for (let at = 0; at < MAX_FORMER_CONFIGS; at++) await this.#configure(++this.round);
+  /** Fills this share of the longest histories first, because their normal growth would look like a leak. */
+  async fillHistory(share: number): Promise<void> {
     const lanes = Array.from({ length: FILLING_LANES }, async (_, lane) => {
-      const node = { cluster: "containers", addr: `10.8.0.${lane + 1}:80` };
-      for (let count = 0; count < MAX_AUDIT / FILLING_LANES; count += 2) {
+      const node = { cluster: "unbalanced", addr: this.#unusedAddress(0, 100 + lane) };
+      for (let count = 0; count < (share * MAX_AUDIT) / FILLING_LANES; count += 2) {
         await this.callWithRetry((control) => control.addNode({ node, isIdempotent: true }));
-        await this.#countFailure(this.callWithRetry((control) => control.removeNode({ node })));
+        await this.countFailure(this.callWithRetry((control) => control.removeNode({ node })));
       }
     });
     await Promise.all(lanes);
@@ -67,15 +73,35 @@ export class FleetChurn {
       this.#configure(round),
       this.#containers(round),
       this.#agent(name, round),
-      this.#envoy(name),
+      this.#envoy(this.#hasFastClock ? name : `n${round % (2 * LIFETIME_ROUNDS)}`),
       this.#tokens(name),
       ...this.#tier.members.map((member) => this.#subscribers(member)),
     ];
     const expired =
       this.#cleanupsByRound.length < LIFETIME_ROUNDS ? [] : (this.#cleanupsByRound.shift() ?? []);
-    const added = additions.map((addition) => this.#countFailure(addition));
+    const added = additions.map((addition) => this.countFailure(addition));
     const [cleanups] = await Promise.all([Promise.all(added), this.#cleanUp(expired)]);
     this.#cleanupsByRound.push(cleanups.flatMap((cleanup) => cleanup ?? []));
+  }
+
+  reload(): Promise<void> {
+    return this.inTurn(this.#fleet.reload);
+  }
+
+  changeLeader(): Promise<void> {
+    return this.inTurn(async () => {
+      await this.callWithRetry((control) => control.transferLeadership({}));
+    });
+  }
+
+  /** Only the last coordinator restarts, so that leaks can accumulate in the others. */
+  restartLast(): Promise<void> {
+    return this.inTurn(async () => {
+      const member = this.#tier.members.at(-1);
+      member?.program().signal("SIGTERM");
+      await member?.program().ended;
+      await member?.start();
+    });
   }
 
   async removeAll(): Promise<void> {
@@ -104,15 +130,24 @@ export class FleetChurn {
   }
 
   async #configure(round: number): Promise<readonly Cleanup[]> {
-    const yaml = this.#yamlOf(round);
-    await this.callWithRetry((control) => control.applyConfig({ yaml }, { timeoutMs: 10_000 }));
+    await this.inTurn(async () => {
+      const yaml = this.#fleet.yamlOf(round);
+      await this.callWithRetry((control) => control.applyConfig({ yaml }, { timeoutMs: 10_000 }));
+    });
     return [];
+  }
+
+  /** Serializes changes that would make each other fail, such as a switchover and a leader change. */
+  inTurn(change: () => Promise<void>): Promise<void> {
+    const done = this.#lastChange.then(change);
+    this.#lastChange = done.catch(() => undefined);
+    return done;
   }
 
   async #containers(round: number): Promise<readonly Cleanup[]> {
     const nodes = Array.from({ length: 5 }, (_, at) => ({
       cluster: "containers",
-      addr: `10.${10 + (round >> 8)}.${round & 255}.${at + 1}:80`,
+      addr: this.#unusedAddress(round, 10 + at),
     }));
     const add = async (node: (typeof nodes)[number]): Promise<void> => {
       await this.callWithRetry((control) => control.addNode({ node, isIdempotent: true }));
@@ -124,13 +159,19 @@ export class FleetChurn {
     return nodes.map((node) => () => this.callWithRetry((control) => control.removeNode({ node })));
   }
 
+  /** On loopback, because agents and HAProxy may connect to it. */
+  #unusedAddress(round: number, host: number): string {
+    return `127.${1 + (round >> 8)}.${round & 255}.${host}:${this.#fleet.ports.unused}`;
+  }
+
   /** Starts an agent that declares one unreachable node. */
   async #agent(id: string, round: number): Promise<readonly Cleanup[]> {
     const folder = join(this.#tier.folder, id);
     await mkdir(folder);
-    const node = { cluster: "hosts", addr: `127.${1 + (round >> 8)}.${round & 255}.1:9` };
+    const node = { cluster: "hosts", addr: this.#unusedAddress(round, 1) };
     const coordinators = this.#tier.members.map(({ grpc }) => grpc);
-    const text = JSON.stringify({ agent: { id, state_dir: folder, coordinators, nodes: [node] } });
+    const agent = { id, state_dir: folder, coordinators, nodes: [node], dns: false, http: false };
+    const text = JSON.stringify({ agent });
     const { agent: config } = parseConfigText(text, join(folder, "agent.yaml"), {});
     const controller = new AbortController();
     const options = { clock: systemClock, random: systemRandom, logger: silentLogger };
@@ -140,6 +181,7 @@ export class FleetChurn {
         controller.abort();
         await running;
         await rm(folder, { recursive: true, force: true });
+        if (!this.#hasFastClock) await this.callWithRetry((control) => control.removeAgent({ id }));
       },
     ];
   }
@@ -170,7 +212,7 @@ export class FleetChurn {
       const hash = randomBytes(32).toString("hex");
       return control.createAccessToken({ name, grant: { role: "viewer" }, validMs: HOUR_MS, hash });
     });
-    await this.callWithRetry((control) => control.createJoinToken({ id: name, validMs: HOUR_MS }));
+    await this.callWithRetry((control) => control.createJoinToken({ id: name, validMs: MINUTE_MS }));
     return [() => this.callWithRetry((control) => control.revokeAccess({ id: token?.id ?? "" }))];
   }
 
@@ -187,10 +229,11 @@ export class FleetChurn {
   }
 
   async #cleanUp(cleanups: readonly Cleanup[]): Promise<void> {
-    await Promise.all(cleanups.map(async (cleanup) => this.#countFailure((async () => cleanup())())));
+    await Promise.all(cleanups.map(async (cleanup) => this.countFailure((async () => cleanup())())));
   }
 
-  async #countFailure<Result>(work: Promise<Result>): Promise<Result | null> {
+  /** Null if `work` fails. */
+  async countFailure<Result>(work: Promise<Result>): Promise<Result | null> {
     try {
       return await work;
     } catch (thrown) {

@@ -1,29 +1,36 @@
-import { readdirSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { readFileSync, readdirSync, statSync } from "node:fs";
+import { basename, join } from "node:path";
 
 import type { ControlService } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ServiceClient } from "../../../common/grpc/service.js";
+import { tryOr } from "../../../common/errors.js";
+import { parseSegmentFile } from "../../../coordinator/log/storage/segment.js";
 import { savedState } from "../../support/snapshots.js";
 import type { FastClock } from "./fast-clock.js";
+import { rounded } from "./figures.js";
 import type { FleetTier } from "./fleet-tier.js";
-import { familyOf, usageOf } from "./process-usage.js";
+import { familyOf } from "./process-usage.js";
 
 /** Resource usage by label, in display order. */
 export type Footprint = Readonly<Record<string, number>>;
 
-/** Allowed growth by label suffix: a fraction of the first value, plus an absolute allowance for noise. */
+const MB = 1024 * 1024;
+
+/** Allowed growth by label suffix: a fraction of the earlier value, plus an absolute allowance for noise. */
 const MARGINS: Readonly<Record<string, { readonly share: number; readonly allowance: number }>> = {
-  "RSS MB": { share: 0.25, allowance: 30 },
-  "heap MB": { share: 0.1, allowance: 3 },
-  files: { share: 0.1, allowance: 10 },
+  "RSS MB": { share: 0.15, allowance: 15 },
+  "private MB": { share: 0.15, allowance: 15 },
+  "heap MB": { share: 0.05, allowance: 1 },
+  descriptors: { share: 0, allowance: 5 },
   threads: { share: 0, allowance: 2 },
+  children: { share: 0, allowance: 1 },
   "snapshot KB": { share: 0.1, allowance: 100 },
-  // Tokens, refusals and incidents are rare, so their lists take more than a month to fill.
+  // Tokens, refusals and incidents are rare, so their lists take longer than a run to fill.
   "history KB": { share: 0.25, allowance: 300 },
-  // One log segment.
-  "disk MB": { share: 0.1, allowance: 8 },
+  // One segment.
+  "log MB": { share: 0, allowance: 8 },
+  "disk MB": { share: 0.1, allowance: 0.5 },
   "metrics lines": { share: 0.1, allowance: 20 },
-  "HAProxy workers": { share: 0, allowance: 1 },
 };
 
 /** The bounded history lists (docs/reference/limits.md). They grow to their limit and stay full. */
@@ -31,51 +38,65 @@ const HISTORY =
   /^\["(events|cuts|audit|refusals|runs|requests|accessTokens|joinTokens|formerConfigs|incidents)"/;
 
 export async function measureFootprint(
-  { coordinators, agent, haproxy }: FleetTier,
+  { coordinators, daemons, haproxy }: FleetTier,
   clock: FastClock,
   control: ServiceClient<typeof ControlService>,
 ): Promise<Footprint> {
   const footprint: Record<string, number> = {};
-  const programs = [
-    ...coordinators.members.map(({ id, program }) => [id, program().pid] as const),
-    ["agent", agent.pid] as const,
-  ];
-  for (const [id, pid] of programs) {
-    footprint[`${id} heap MB`] = (await clock.heapOf(pid)) / 1024 / 1024;
-    footprint[`${id} RSS MB`] = usageOf(pid).rssMb;
-    footprint[`${id} files`] = readdirSync(`/proc/${pid}/fd`).length;
-    footprint[`${id} threads`] = readdirSync(`/proc/${pid}/task`).length;
+  const add = (id: string, figures: Footprint): void => {
+    for (const [name, value] of Object.entries(figures)) footprint[`${id} ${name}`] = value;
+  };
+  const heaps = await Promise.all(daemons().map(({ pid }) => clock.heapOf(pid)));
+  for (const [at, { id, pid, folder }] of daemons().entries()) {
+    add(id, { "heap MB": (heaps[at] ?? 0) / MB, ...resourcesOf([pid]), ...diskUseOf(folder) });
+    // Such as the trigger keeper.
+    const children = familyOf(pid).slice(1);
+    add(id, { children: children.length });
+    if (children.length > 0) add(`${id} children's`, resourcesOf(children));
   }
+  const proxies = familyOf(haproxy.pid);
+  add("HAProxy", { children: proxies.length - 1, ...resourcesOf(proxies) });
   const { stateBytes, history } = await stateSize(control);
   footprint["snapshot KB"] = stateBytes / 1024;
   for (const [list, size] of history) footprint[`${list} history KB`] = size / 1024;
-  for (const { id, folder, http } of coordinators.members) {
-    footprint[`${id} disk MB`] = sizeOfFolder(folder) / 1024 / 1024;
+  for (const { id, http } of coordinators.members) {
     const metrics = await (await fetch(`http://${http}/metrics`)).text();
     footprint[`${id} metrics lines`] = metrics.split("\n").length;
   }
-  footprint["HAProxy RSS MB"] = familyOf(haproxy.pid).reduce((sum, pid) => sum + usageOf(pid).rssMb, 0);
-  footprint["HAProxy workers"] = familyOf(haproxy.pid).length - 1;
   return footprint;
 }
 
-/** Usage fluctuates, but a leak also raises the minimum. The minimum of this many final samples is compared. */
-const FINAL_SAMPLES = 3;
-
-/** Returns a message for each figure that has grown by more than its margin since the first sample. */
-export function findLeaks([first = {}, ...later]: readonly Footprint[]): readonly string[] {
-  const end = later.slice(-FINAL_SAMPLES);
-  return Object.entries(first).flatMap(([name, before]) => {
-    const value = Math.min(...end.map((each) => each[name] ?? before));
+/**
+ * Returns a message for each figure that has not levelled off. Usage fluctuates, but a leak also raises the minimum, so
+ * the minimum of the last three samples is compared with that of samples 4 to 6. The first three are the warm-up, in
+ * which code is compiled and the log turns over.
+ */
+export function findLeaks(samples: readonly Footprint[]): readonly string[] {
+  return Object.keys(samples.at(-1) ?? {}).flatMap((name) => {
+    const lowestOf = (some: readonly Footprint[]): number =>
+      Math.min(...some.flatMap((sample) => sample[name] ?? []));
+    const [before, after] = [lowestOf(samples.slice(3, 6)), lowestOf(samples.slice(-3))];
     const kind = Object.keys(MARGINS).find((each) => name.endsWith(each));
     const { share, allowance } = MARGINS[kind ?? ""] ?? { share: 0, allowance: 0 };
     const limit = before * (1 + share) + allowance;
-    return value <= limit
+    return after <= limit
       ? []
-      : [
-          `${name}: ${Math.round(before)} after the first tenth, never below ${Math.round(value)} at the end, at most ${Math.round(limit)} expected`,
-        ];
+      : [`${name}: grew from ${rounded(before)} to ${rounded(after)}, the limit is ${rounded(limit)}`];
   });
+}
+
+/** The sum for these processes. One that has exited counts as nothing. */
+function resourcesOf(pids: readonly number[]): Footprint {
+  const sum = (figureOf: (folder: string) => number): number =>
+    pids.reduce((total, pid) => total + tryOr(() => figureOf(`/proc/${pid}`), 0), 0);
+  const megabytes = (line: RegExp): number =>
+    sum((folder) => Number(line.exec(readFileSync(`${folder}/status`, "utf8"))?.[1] ?? 0) / 1024);
+  return {
+    "RSS MB": megabytes(/^VmRSS:\s+(\d+)/m),
+    "private MB": megabytes(/^RssAnon:\s+(\d+)/m),
+    descriptors: sum((folder) => readdirSync(`${folder}/fd`).length),
+    threads: sum((folder) => readdirSync(`${folder}/task`).length),
+  };
 }
 
 async function stateSize(
@@ -93,12 +114,14 @@ async function stateSize(
   return { stateBytes, history };
 }
 
-function sizeOfFolder(folder: string): number {
-  let size = 0;
+/** The Raft log grows in whole segments, which would hide the growth of other files. */
+function diskUseOf(folder: string): Footprint {
+  let [logBytes, otherBytes] = [0, 0];
   for (const name of readdirSync(folder, { recursive: true, encoding: "utf8" })) {
     // The file may have been deleted since the listing.
-    const stats = statSync(join(folder, name), { throwIfNoEntry: false });
-    if (stats?.isFile() === true) size += stats.size;
+    const size = statSync(join(folder, name), { throwIfNoEntry: false })?.size ?? 0;
+    if (parseSegmentFile(basename(name)) === null) otherBytes += size;
+    else logBytes += size;
   }
-  return size;
+  return { "disk MB": otherBytes / MB, ...(logBytes > 0 && { "log MB": logBytes / MB }) };
 }
