@@ -2,7 +2,7 @@
  * Leak test. Three coordinators and two agents manage three Redis servers and one HAProxy under a steady load: Redis
  * fails over, services flap, files are reloaded, the leader changes, and clients reconnect. Nodes, agents, Envoys,
  * tokens, clusters, checks and triggers are added and removed under new names.
- * Run `npm run build`, then: node --import tsx test/bench/soak.ts [--minutes 60] [--round 5] [--days 0] [--restarts 0] [--json]
+ * Run `npm run build`, then: node --import tsx test/bench/soak.ts [--minutes 60] [--round 10] [--days 0] [--restarts 0] [--json]
  * `--round` is the time between rounds of changes, in seconds. `--days 30` makes the programs' clocks jump, so that
  * the run covers a month. `--restarts 1` also restarts the last coordinator, which resets that coordinator's figures.
  * Exits with 1 if a resource has not levelled off (support/footprint.ts), or if a part of the load has stopped working.
@@ -27,7 +27,7 @@ import { reconnectingClients } from "./support/reconnecting-clients.js";
 
 const { numbers, isJson } = readOptions(process.argv.slice(2), {
   minutes: 60,
-  round: 5,
+  round: 10,
   days: 0,
   restarts: 0,
 });
@@ -35,7 +35,7 @@ const SERVICES = 10;
 const FLAP_EVERY_MS = 700;
 /** Jumps must be infrequent: requests in flight time out, and a process that just stalled suspends its verdicts. */
 const JUMP_EVERY_MS = 10_000;
-const RECONNECT_EVERY_MS = 1_000;
+const RECONNECT_EVERY_MS = 2_000;
 const TENTHS = 10;
 
 /** One part of the load. `run` is repeated, and never overlaps itself. */

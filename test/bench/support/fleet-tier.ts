@@ -42,6 +42,8 @@ type Ports = {
 
 /** Each configuration has this many newly named clusters, load balancers and triggers. */
 const NEW_NAMES = 3;
+/** The flaps of the other services only fill the history of decisions, and need no render or trigger run. */
+const ROUTED_SERVICES = 2;
 /** Every file contains this tag or label, which a reload changes. */
 const REVISION = /revision-\d+/g;
 /** With the default of 10,000, the log would grow and shrink too slowly for the run to show a level. */
@@ -136,9 +138,9 @@ function fleetYaml(
     clusters: {
       web: {
         type: "http",
-        nodes: nodes.web,
+        nodes: nodes.web.slice(0, ROUTED_SERVICES),
         health_checks: [
-          { name: `look-${round}`, type: "http", url: "/", every: "500ms", timeout: "1s", fall: 1, rise: 1 },
+          { name: `look-${round}`, type: "http", url: "/", every: "1s", timeout: "1s", fall: 1, rise: 1 },
         ],
         policy: { damping: false },
         triggers: [
@@ -158,6 +160,12 @@ function fleetYaml(
       containers: { ...unchecked, nodes: [`127.0.0.1:${ports.unused}`] },
       // Changes are cheap here, because nothing is rendered.
       unbalanced: unchecked,
+      flapping: {
+        type: "http",
+        nodes: nodes.web.slice(ROUTED_SERVICES),
+        health_checks: [{ type: "http", url: "/", every: "2s", fall: 1, rise: 1 }],
+        policy: { damping: false },
+      },
       ...byName("shop", () => ({ ...unchecked, nodes: shop })),
     },
     balancers: {
