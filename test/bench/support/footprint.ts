@@ -52,7 +52,7 @@ export async function measureFootprint(
     // Such as the trigger keeper.
     const children = familyOf(pid).slice(1);
     add(id, { children: children.length });
-    if (children.length > 0) add(`${id} children's`, resourcesOf(children));
+    add(`${id} children's`, resourcesOf(children));
   }
   const proxies = familyOf(haproxy.pid);
   add("HAProxy", { children: proxies.length - 1, ...resourcesOf(proxies) });
@@ -68,14 +68,16 @@ export async function measureFootprint(
 
 /**
  * Returns a message for each figure that has not levelled off. Usage fluctuates, but a leak also raises the minimum, so
- * the minimum of the last three samples is compared with that of samples 4 to 6. The first three are the warm-up, in
- * which code is compiled and the log turns over.
+ * the minimum of the last three samples is compared with that of samples 5 to 7. The first four are the warm-up, in
+ * which code is compiled and the histories fill.
  */
 export function findLeaks(samples: readonly Footprint[]): readonly string[] {
   return Object.keys(samples.at(-1) ?? {}).flatMap((name) => {
-    const lowestOf = (some: readonly Footprint[]): number =>
-      Math.min(...some.flatMap((sample) => sample[name] ?? []));
-    const [before, after] = [lowestOf(samples.slice(3, 6)), lowestOf(samples.slice(-3))];
+    const valuesOf = (some: readonly Footprint[]): readonly number[] =>
+      some.flatMap((sample) => sample[name] ?? []);
+    // Children come and go, so the earlier minimum may have missed one.
+    const before = (name.includes("children's") ? Math.max : Math.min)(...valuesOf(samples.slice(4, 7)));
+    const after = Math.min(...valuesOf(samples.slice(-3)));
     const kind = Object.keys(MARGINS).find((each) => name.endsWith(each));
     const { share, allowance } = MARGINS[kind ?? ""] ?? { share: 0, allowance: 0 };
     const limit = before * (1 + share) + allowance;
