@@ -11,6 +11,7 @@ import { tagsField } from "../../common/model/tags.js";
 import { processReport } from "./process-report.js";
 import type { ServerNote } from "./server-notes.js";
 import { ServerNotes } from "./server-notes.js";
+import { IdleClock } from "../../common/async/idle-clock.js";
 import { pollPause } from "../../common/async/repeat.js";
 
 export type HostServersOptions = {
@@ -27,12 +28,14 @@ export type HostServersOptions = {
 export class HostServers {
   readonly #options: HostServersOptions;
   readonly #notes: ServerNotes;
+  readonly #idle: IdleClock;
   #serving: readonly ServerNote[];
   /** The latest process report of each server, by server name. */
   #reports: ReadonlyMap<string, ObservationReport> = new Map();
 
   constructor(options: HostServersOptions) {
     this.#options = options;
+    this.#idle = new IdleClock(options.clock);
     this.#notes = new ServerNotes(options.stateDir);
     this.#serving = this.#readServing();
   }
@@ -53,7 +56,7 @@ export class HostServers {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, logger } = this.#options;
+    const { logger } = this.#options;
     try {
       this.#notes.makeFolder();
       const watcher = watch(this.#notes.dir, { signal }, () => this.#poll());
@@ -65,7 +68,7 @@ export class HostServers {
     while (!signal.aborted) {
       this.#poll();
       // Polling is needed too: no file changes when a server exits while its supervisor is dead or hangs.
-      await pollPause(clock, PROCESS_CHECK.everyMs, signal);
+      await pollPause(this.#idle, PROCESS_CHECK.everyMs, signal);
     }
   }
 
@@ -79,6 +82,7 @@ export class HostServers {
       notes.map(({ cluster, addr, tags }) => [cluster, addr, tags]);
     const hasChanged = !isDeepStrictEqual(nodesOf(serving), nodesOf(this.#serving));
     this.#serving = serving;
+    if (serving.length > 0) this.#idle.wake();
     if (hasChanged) this.#options.onChange();
     this.#reports = new Map(serving.map((note) => [note.name, this.#buildReport(note)]));
     if (serving.length > 0) this.#options.onReports([...this.#reports.values()]);
