@@ -21,6 +21,10 @@ const COMMON_FLAGS = [
   "--heap-growing-percent=50",
   // Helper threads shorten a collection of a few megabytes by a millisecond or two, and double its CPU time.
   "--no-parallel-scavenge",
+  // Node 20 optimizes early, and would spend a quarter of an idle daemon's CPU time on code that rarely runs.
+  ...(process.versions.v8.startsWith("11.3.")
+    ? ["--max-bytecode-size-for-early-opt=0", "--ticks-before-optimization=30"]
+    : []),
 ];
 
 /** Whether V8's smaller optimizing compiler is on by default. It is from Node 24 on, on the common processors. */
