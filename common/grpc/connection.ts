@@ -19,7 +19,7 @@ export type GrpcConnectionOptions = {
   /** A ping that is not answered within this time is overdue. Default: `keepaliveMs`. */
   readonly pingTimeoutMs?: number;
   /** How long the connection stays open after a ping has become overdue. Default: 0. */
-  readonly overdueGraceMs?: number;
+  readonly overdueGraceMs?: () => number;
   /** Called with true when a ping becomes overdue, and with false when a ping is answered. */
   readonly onOverdue?: (isOverdue: boolean) => void;
   /** Opens a TLS socket. Default: plaintext, over the port's control socket if this user may open it. */
@@ -130,7 +130,7 @@ export class GrpcConnection {
 
 /** Detects a dead peer with HTTP/2 pings. Returns a function that sends the next one early. */
 function keepAlive(session: ClientHttp2Session, socket: Socket, options: GrpcConnectionOptions): () => void {
-  const { keepaliveMs: intervalMs = KEEPALIVE_MS, overdueGraceMs = 0, onOverdue } = options;
+  const { keepaliveMs: intervalMs = KEEPALIVE_MS, onOverdue } = options;
   const { pingTimeoutMs = intervalMs } = options;
   let isClosed = false;
   let isInFlight = false;
@@ -158,6 +158,7 @@ function keepAlive(session: ClientHttp2Session, socket: Socket, options: GrpcCon
       cancel();
       if (!isClosed) cancel = systemClock.after(Math.max(0, nextMs - systemClock.monotonicMs()), ping);
     };
+    let overdueGraceMs = 0;
     const giveUp = (): void => {
       session.destroy(
         systemError("ETIMEDOUT", `no keepalive response within ${pingTimeoutMs + overdueGraceMs} ms`),
@@ -165,6 +166,7 @@ function keepAlive(session: ClientHttp2Session, socket: Socket, options: GrpcCon
       scheduleNext();
     };
     cancel = systemClock.deadline(pingTimeoutMs, () => {
+      overdueGraceMs = Math.round(options.overdueGraceMs?.() ?? 0);
       if (overdueGraceMs === 0) giveUp();
       else cancel = systemClock.deadline(overdueGraceMs, giveUp);
       onOverdue?.(true);

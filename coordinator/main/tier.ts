@@ -101,7 +101,7 @@ export async function startTier(parts: TierOptions, closers: Closers): Promise<T
     if (opened.space?.isFull === true) return "the disk is full";
     return parts.loops.triggers.isImpaired() ? "trigger commands cannot start on this host" : null;
   };
-  closers.add(handOverWhenUnfit({ log, watch, fault, clock: idleClock, logger }));
+  closers.add(handOverWhenUnfit({ log, watch, fault, clock, logger }));
   const diskIdAt = ({ id: member, address }: Peer): Promise<string | null> =>
     introduceTo(clients.at(address), address, foundingViewOf(parts, member), {
       version: self().version,

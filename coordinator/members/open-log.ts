@@ -13,6 +13,7 @@ import { foreignDirectoryHint } from "../log/log-errors.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { realDisk } from "../log/storage/disk.js";
 import { assertNoUnfinishedRestore } from "../log/storage/restore-snapshot.js";
+import { watchStarvation } from "../../common/system/cpu-starvation.js";
 import { createGrpcTransport } from "../log/transport/grpc-transport.js";
 import type { GrpcTransport } from "../log/transport/grpc-transport.js";
 import { hasSegments } from "../log/storage/read-directory.js";
@@ -129,10 +130,12 @@ async function openMember(
       ? await bootstrapOrJoin(options, stored, address, hasTierFile)
       : stored;
   const own = localIdentityOf(file);
+  const patience = watchStarvation(clock);
   const transport = createGrpcTransport({
     ...own,
     tls,
     electionMs: raft.electionMs,
+    patience,
     clock,
     random,
     logger: logger.child("raft"),
@@ -149,6 +152,7 @@ async function openMember(
       if (!file.hasLog) await writeTierFile(dataDir, { ...file, hasLog: true });
     },
     timing: { heartbeatMs: raft.heartbeatMs, electionMs: raft.electionMs },
+    patience,
     transport,
     clock,
     random,

@@ -136,7 +136,7 @@ class WheelSchedule implements Schedule {
       onAlive: (addr) => this.#processes?.rescan(addr),
       onExit: (addr, listener) => {
         this.#exitListeners.add(listener);
-        this.#scheduleLoopSample(clock.monotonicMs());
+        this.#sampleSoon(clock.monotonicMs());
         const cancel = this.#processes?.onExit(addr, listener);
         return () => {
           this.#exitListeners.delete(listener);
@@ -279,15 +279,21 @@ class WheelSchedule implements Schedule {
 
   /** Starts the timers for overload detection if they are not running. */
   #startSampling(): void {
-    if (this.#loopSample.tick !== -1 || this.#watches.size === 0) return;
+    if (this.#watches.size === 0) return;
     const nowMs = this.#clock.monotonicMs();
-    this.#scheduleLoopSample(nowMs);
+    this.#sampleSoon(nowMs);
     if (this.#overloadUpdate.tick === -1)
       this.#wheel.set(this.#overloadUpdate, nextRoundMs(nowMs, OVERLOAD_UPDATE_MS));
   }
 
   get #samplesOften(): boolean {
     return this.#exitListeners.size + this.#probed.size > 0;
+  }
+
+  /** Never postpones a sample that is due. */
+  #sampleSoon(nowMs: number): void {
+    if (this.#loopSample.tick === -1 || this.#loopSampleDueMs > nowMs + LOOP_SAMPLE_MS)
+      this.#scheduleLoopSample(nowMs);
   }
 
   #scheduleLoopSample(nowMs: number): void {

@@ -15,7 +15,7 @@ export const TIMING = {
   wakeMs: 200,
   /** How often an agent checks its server, reports it and renews its lease. */
   heartbeatMs: 300,
-  /** Replaces `heartbeatMs` while all of the agent's clusters just work, if `restsWith` allows it for their leases. */
+  /** Replaces `heartbeatMs` while all of the agent's clusters are healthy, if `restsWith` allows it for their leases. */
   restingBeatMs: 500,
   /** The time that the leader allows an agent to notice that its permit has expired, and to fence its server. */
   fencingMs: 300,
@@ -49,7 +49,7 @@ export const TIMING = {
   rareMs: 600_000,
 } as const;
 
-/** Whether a lease is long enough for `restingBeatMs`: it must outlast the loss of a leader after any renewal. */
+/** Whether a lease is long enough for `restingBeatMs`: a short outage must not look like a failure to a new leader, whose reports are older. */
 export function restsWith(leaseMs: number): boolean {
-  return leaseMs >= TIMING.absentMs + 2 * TIMING.restingBeatMs;
+  return leaseMs >= TIMING.absentMs + 3 * TIMING.restingBeatMs;
 }

@@ -31,6 +31,8 @@ type RaftLogOptions = BootstrapOptions & {
   /** Default: no transport, for a single-member tier. */
   readonly transport?: PeerTransport;
   readonly timing?: RaftTiming;
+  /** See `RaftCore.setPatience`. Default: 1. */
+  readonly patience?: () => number;
   readonly disk?: Disk;
   /** Size of one log segment. At least two are on disk. Default: 8 MiB. */
   readonly segmentBytes?: number;
@@ -81,6 +83,7 @@ export async function openRaftLog(options: RaftLogOptions): Promise<RaftLog> {
       clock,
       logger,
       ticks,
+      patience: options.patience,
       timeoutMs: options.timeoutMs ?? TIMEOUT_MS,
     });
     logger.info("log.opened", {

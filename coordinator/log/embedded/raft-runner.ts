@@ -29,6 +29,8 @@ export type RaftParts = {
   readonly storage: LogStorage;
   readonly diskMonitor: DiskMonitor;
   readonly transport: PeerTransport;
+  /** See `RaftCore.setPatience`. Default: 1. */
+  readonly patience?: (() => number) | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 };
@@ -198,6 +200,7 @@ export class RaftRunner implements TransportHandler {
     const { core, proposals, reads } = this.#options;
     this.time.tick();
     this.#runOrFail(() => {
+      core.setPatience(this.#options.patience?.() ?? 1);
       for (let tick = 0; tick < count; tick++) core.tick();
       const isQuiet = this.time.nowMs() - this.#deliveredAtMs >= PERSIST_COMMIT_AFTER_MS;
       // A single member commits its whole log again when it starts.

@@ -57,6 +57,14 @@ export class RaftCore {
     this.#roles.tick();
   }
 
+  /**
+   * Extends this member's timeouts while its host is short of CPU time. It would be no better a leader than a slow one,
+   * and an election adds work. It still votes for a member that has timed out.
+   */
+  setPatience(factor: number): void {
+    this.#self.patience = factor;
+  }
+
   /** Reports that the transport dropped messages to a peer. */
   reportUnreachable(peer: string): void {
     this.#roles.leader?.reportUnreachable(peer);

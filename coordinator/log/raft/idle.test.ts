@@ -103,3 +103,33 @@ test("a heartbeat interval that the user has set also applies while idle", () =>
 
   assert.equal(heartbeatsToB(tier, 10 * SECOND), 100);
 });
+
+test("starved members keep a leader that stalls for three seconds, and still replace one that hangs", () => {
+  const tier = idleTier();
+  const before = roles(tier);
+  for (const id of ["a", "b", "c"]) tier.core(id).setPatience(5);
+
+  tier.tick(["b", "c"], 3 * SECOND);
+  tier.pass(SECOND);
+  tier.tick(["a"], 3 * SECOND);
+  tier.pass(SECOND);
+  assert.deepEqual(roles(tier), before);
+
+  tier.crash("a");
+  tier.pass(7 * SECOND);
+  assert.equal(tier.core("b").role, "leader");
+});
+
+test("a starved follower delays neither the election of a healthy one, nor an election after a crash", () => {
+  const [hung, crashed] = [idleTier(), idleTier()];
+  hung.core("b").setPatience(5);
+  for (const id of ["b", "c"]) crashed.core(id).setPatience(5);
+
+  hung.crash("a");
+  hung.pass(1.5 * SECOND);
+  crashed.crash("a");
+  for (const id of ["b", "c"]) crashed.at(id, (core) => core.reportDisconnected("a"));
+  crashed.pass(SECOND / 10);
+
+  assert.deepEqual([hung.core("c").role, crashed.core("b").role], ["leader", "leader"]);
+});

@@ -16,6 +16,8 @@ export class LocalMember {
   readonly log: InMemoryLog;
   readonly durability: Durability;
   readonly outbox: Outbox = { messages: [], deferred: [], reads: [], forwarded: [] };
+  /** Multiplies the timeouts after which this member gives up on the leader, on its quorum or on its disk. */
+  patience = 1;
   #term: number;
   #vote: string | null;
   #leaderId: string | null = null;
@@ -97,7 +99,7 @@ export class LocalMember {
 
   /** Whether the in-flight write has taken an election timeout, so votes and acknowledgements are blocked. */
   get isDiskStalled(): boolean {
-    return this.durability.writeTicks >= this.config.electionTicks;
+    return this.durability.writeTicks >= this.config.electionTicks * this.patience;
   }
 
   /** The state that determines whether to grant a vote. */

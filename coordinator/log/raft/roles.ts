@@ -77,7 +77,9 @@ export class RoleMachine {
       return;
     }
     this.#silentTicks++;
-    const isTimedOut = this.#silentTicks >= this.#campaignAfterTicks;
+    const isLeaderSilent = this.#self.leaderId !== null && !this.#isLeaderDisconnected;
+    const isTimedOut =
+      this.#silentTicks >= this.#campaignAfterTicks * (isLeaderSilent ? this.#self.patience : 1);
     const isSoleVoterFollower = this.#state.name === "follower" && this.#self.isOnlyVoter;
     if (this.#mayCampaign && (isTimedOut || isSoleVoterFollower)) this.campaign();
     else if (isTimedOut) this.becomeFollower(this.#self.term, null);

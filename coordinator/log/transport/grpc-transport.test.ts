@@ -204,6 +204,27 @@ longTest(
 );
 
 longTest(
+  "a heartbeat that is repeated on a silent connection arrives before the ping times out",
+  async (context) => {
+    const { one, two, toAll, warnings } = await startStallingPair(context);
+    two.follow([one]);
+    two.transport.send([heartbeatReply("c2", "c1", 0)]);
+    await until(() => one.messages.length === 1, "the other stream works");
+
+    toAll("pause");
+    for (let round = 1; round <= 3; round++) {
+      // The peer's own messages say nothing about this connection.
+      two.transport.send([heartbeatReply("c2", "c1", round)]);
+      one.transport.send([heartbeatReply("c1", "c2", round)]);
+      await sleep(100);
+    }
+
+    await until(() => two.messages.length > 0, "a heartbeat has arrived");
+    assert.deepEqual(warnings, []);
+  },
+);
+
+longTest(
   "while its own connection is silent, a member sends on the stream that the peer opened",
   async (context) => {
     const { one, two, toAll, warnings } = await startStallingPair(context);

@@ -25,6 +25,8 @@ export type GrpcTransportOptions = LocalIdentity & {
   readonly tls: TlsSource | null;
   /** The log's `RaftTiming.electionMs`. A connection outlasts a stall of this length. */
   readonly electionMs: number;
+  /** See `RaftCore.setPatience`. Default: 1. */
+  readonly patience?: () => number;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -85,9 +87,8 @@ class Transport implements GrpcTransport {
       membershipProof: () => this.#roster.proofFor(memberId),
       pingTimeoutMs: Math.max(PING_TIMEOUT_MIN_MS, options.electionMs / 2),
       // A peer that gets little CPU time needs several seconds for a new handshake, and cannot vote until then.
-      overdueGraceMs: options.electionMs,
+      overdueGraceMs: () => options.electionMs * (options.patience?.() ?? 1),
       onEnvelope: ({ from, messages, unknownKinds }) => {
-        this.#connections.get(from)?.onHeard();
         if (messages.length > 0) this.#handler?.onMessages(messages);
         if (unknownKinds.length > 0) this.#logUnknown(from, unknownKinds);
       },
@@ -188,6 +189,8 @@ class Transport implements GrpcTransport {
     const connection = this.#connections.get(message.to);
     const inbound = this.#inbound.get(message.to);
     if (inbound !== undefined && connection?.isResponsive !== true) return inbound.queue.push(message);
+    // The election timeout may end before the ping's does. Raft tolerates duplicates.
+    if (connection?.isInDoubt === true && message.kind.startsWith("heartbeat")) inbound?.queue.push(message);
     return connection?.send(message) ?? false;
   }
 

@@ -30,7 +30,7 @@ export type PeerConnectionOptions = {
   /** If a ping is unanswered for this long, messages take the stream that the peer has opened. */
   readonly pingTimeoutMs: number;
   /** The connection then stays open for this long. */
-  readonly overdueGraceMs: number;
+  readonly overdueGraceMs: () => number;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -54,8 +54,11 @@ const RECONNECT_BACKOFF = { firstMs: 50, maxMs: 1_000, jitter: [0.5, 1] } as con
  */
 const SHORT_ATTEMPT = { connectMs: 1_500, handshakeMs: 5_000 } as const;
 const LONG_ATTEMPT_EVERY = 5;
-/** Messages show that a peer is alive, so pings are rare, except after a message that has had no response for a while. */
-const PING = { everyMs: 5_000, afterSilenceMs: 80 } as const;
+/**
+ * An idle log's heartbeats are further apart than the ping timeout, and it pings rarely. Messages that follow each other
+ * more closely mean work or retries, so the connection is then pinged once per timeout.
+ */
+const PING = { idleMs: 5_000, burstShare: 0.8, afterMs: 80 } as const;
 /** Attempts per snapshot transfer before the failure is reported to the core, which may start another. */
 const SNAPSHOT_ATTEMPTS = 3;
 
@@ -72,8 +75,9 @@ export class PeerConnection {
   #isConnected = false;
   #isOverdue = false;
   #client: GrpcClient<typeof RaftService> | null = null;
-  /** When the first message was sent since the peer was last heard. */
-  #unansweredSinceMs = Infinity;
+  /** When the last message was sent, and the first of its burst. */
+  #sent = { lastMs: -Infinity, firstMs: -Infinity };
+  #ping = { sentMs: -Infinity, isAnswered: true };
   #refusal: MemberProblem | null = null;
   #failures = 0;
   #problem: string | null = null;
@@ -109,15 +113,20 @@ export class PeerConnection {
 
   /** Returns false if the message was dropped. */
   send(message: RaftMessage): boolean {
-    const nowMs = this.#options.clock.monotonicMs();
-    if (nowMs - this.#unansweredSinceMs >= PING.afterSilenceMs) this.#client?.ping();
-    this.#unansweredSinceMs = Math.min(this.#unansweredSinceMs, nowMs);
+    const { clock, pingTimeoutMs } = this.#options;
+    const nowMs = clock.monotonicMs();
+    if (nowMs - this.#sent.lastMs > PING.burstShare * pingTimeoutMs) this.#sent.firstMs = nowMs;
+    this.#sent.lastMs = nowMs;
+    if (nowMs - this.#sent.firstMs >= PING.afterMs && nowMs - this.#ping.sentMs >= pingTimeoutMs) {
+      this.#ping = { sentMs: nowMs, isAnswered: false };
+      this.#client?.ping();
+    }
     return this.queue.push(message);
   }
 
-  /** A message from the peer has arrived, on either stream. */
-  onHeard(): void {
-    this.#unansweredSinceMs = Infinity;
+  /** Whether the ping of a burst has had no response for longer than usual. */
+  get isInDoubt(): boolean {
+    return !this.#ping.isAnswered && this.#options.clock.monotonicMs() - this.#ping.sentMs >= PING.afterMs;
   }
 
   /** Skips the current backoff, because the peer is known to be up. */
@@ -160,7 +169,7 @@ export class PeerConnection {
     const member = coordinatorIdOf(id);
     const isShort = this.#failures % LONG_ATTEMPT_EVERY !== 0;
     const timeouts = isShort && !this.#isConnected ? SHORT_ATTEMPT : {};
-    const pings = { keepaliveMs: PING.everyMs, pingTimeoutMs, overdueGraceMs, onOverdue };
+    const pings = { keepaliveMs: PING.idleMs, pingTimeoutMs, overdueGraceMs, onOverdue };
     return createGrpcClient(RaftService, address, { tls, messageBytesMax, member, ...pings, ...timeouts });
   }
 
@@ -246,6 +255,7 @@ export class PeerConnection {
 
   #onPing(isOverdue: boolean): void {
     this.#isOverdue = isOverdue;
+    this.#ping.isAnswered ||= !isOverdue;
     if (!isOverdue) return;
     const { logger, pingTimeoutMs } = this.#options;
     const { id, address } = this.#peer;

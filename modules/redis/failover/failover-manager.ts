@@ -53,7 +53,7 @@ export class FailoverManager {
     this.#options = options;
     this.#leases = new Leases({
       ...options,
-      onChange: (cluster) => this.#reconcilers.get(cluster)?.wake(),
+      onChange: (cluster) => this.#reconcilers.get(cluster)?.onChange(),
       onReport: (cluster) => this.#reconcilers.get(cluster)?.onReport(),
       isSteady: (cluster) => this.#reconcilers.get(cluster)?.isSteady === true,
     });

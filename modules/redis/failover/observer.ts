@@ -98,7 +98,8 @@ export class ClusterObserver {
     // A leader elected after the loss of a host already knows that the host's agent is silent.
     const isSuspect = (addr: string, { runId }: TrackedServer): boolean =>
       runId === "" &&
-      clock.monotonicMs() - (leases.agentOf({ cluster, addr })?.respondedMs ?? Infinity) > TIMING.freshMs;
+      clock.monotonicMs() - (leases.agentOf({ cluster, addr })?.respondedMs ?? Infinity) >
+        TIMING.freshMs + TIMING.restingBeatMs;
     const probeAll = (waitedMs: number): Promise<boolean[]> =>
       Promise.all(
         [...this.#servers].map(([addr, server]) => server.probe.refresh(isSuspect(addr, server), waitedMs)),

@@ -146,6 +146,11 @@ export class Reconciler {
     this.#wakeup.wake();
   }
 
+  /** An agent has reported something that may change the plan. */
+  onChange(): void {
+    this.#rest.disturb();
+  }
+
   /** An agent has reported on a server of this cluster. */
   onReport(): void {
     this.#rest.onReport();

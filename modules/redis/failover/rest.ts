@@ -54,6 +54,12 @@ export class Rest {
     if (this.isActive && !this.#follow()) this.#wake();
   }
 
+  /** An agent has reported a change. */
+  disturb(): void {
+    this.#confirmedUntilMs = 0;
+    this.#wake();
+  }
+
   end(): void {
     this.#end?.release();
     this.#end = null;

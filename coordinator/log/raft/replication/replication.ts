@@ -47,7 +47,9 @@ export class Replication {
   /** Whether the peer sent a message within the election timeout. A new leader starts that timer afresh. */
   isInContact(peer: string): boolean {
     const progress = this.#peers.get(peer);
-    return progress !== undefined && progress.silentTicks < this.#self.config.electionTicks;
+    return (
+      progress !== undefined && progress.silentTicks < this.#self.config.electionTicks * this.#self.patience
+    );
   }
 
   /** Whether enough voters are in contact to commit anything. */

@@ -39,7 +39,7 @@ export type LeaseOptions = {
   readonly onChange: (cluster: string) => void;
   /** Called on the leader for every report. */
   readonly onReport?: (cluster: string) => void;
-  /** Whether the cluster just works. */
+  /** Whether the cluster is healthy. */
   readonly isSteady?: (cluster: string) => boolean;
 };
 

@@ -2685,7 +2685,7 @@ export declare type Lease = Message<"clusterduck.v1.Lease"> & {
   shortestLeaseMs: number;
 
   /**
-   * All of the request's clusters just work, so the agent may check its servers and renew their leases less often.
+   * All of the request's clusters are healthy, so the agent may check its servers and renew their leases less often.
    *
    * @generated from field: bool may_rest = 11;
    */
