@@ -63,7 +63,7 @@ export async function postWithResponse(
   let dispatcher: Dispatcher | null = null;
   try {
     // Loaded on first use, because many processes never send a message.
-    const { request } = await import("undici");
+    const { request } = (await import("undici")).default;
     dispatcher = await createDispatcher(message);
     const { url, headers, body } = message;
     const options = { method: "POST", headers, body, dispatcher, signal: limit } as const;
@@ -99,7 +99,7 @@ async function createDispatcher({ url, tls }: HttpMessage): Promise<Dispatcher> 
   const { hostname, port, protocol } = new URL(url);
   const address = { kind: "tcp", host: hostname.replace(/^\[|\]$/g, ""), port: Number(port) || 443 } as const;
   const material = protocol === "https:" ? await loadClientTls(tls ?? true, address) : undefined;
-  const { EnvHttpProxyAgent } = await import("undici");
+  const { EnvHttpProxyAgent } = (await import("undici")).default;
   return new EnvHttpProxyAgent({
     // Most proxies allow CONNECT tunnels only for TLS.
     proxyTunnel: false,

@@ -81,11 +81,11 @@ export class AgentRedisStream implements AgentStreamHooks {
     });
   }
 
-  requestLease(isResting: boolean): void {
+  readonly requestLease = (isResting = false): void => {
     if (!this.#recipient.claim(isResting, this.#parts.core.clock.monotonicMs())) return;
     this.#sendLeaseRequest();
     if (isResting) this.#session.shareHeartbeat();
-  }
+  };
 
   readonly heartbeat = (): AgentHeartbeatFields => ({
     sentinelLimitReached: this.#parts.sentinel?.capacity.reachedLimit ?? 0,
