@@ -7,6 +7,7 @@ import { byType, resolvedPath } from "./codec.js";
 import type { ModelOf } from "./codec.js";
 import { daemonKeys, listenOrOff, peer } from "./daemons.js";
 import { defaulted, key, loadKeys, nullable, optional, optionalOr, section, splitFields } from "./keys.js";
+import { hints } from "./hints.js";
 import type { FieldsOf } from "./keys.js";
 import { kubernetes } from "./modules/kubernetes.js";
 import type { Place } from "./place.js";
@@ -104,7 +105,10 @@ const raftKeys = {
   advertise: nullable("advertise", peer).describe(
     "host:port that the other coordinators connect to. Default: the listen address",
   ),
-  heartbeatMs: nullable("heartbeat_interval", duration({ minMs: 5, maxMs: 10_000 })).describe(
+  heartbeatMs: nullable(
+    "heartbeat_interval",
+    duration({ minMs: 5, maxMs: 10_000 }).register(hints, { hint: "subsecond" }),
+  ).describe(
     "Heartbeat interval of the leader. Use the same value on all coordinators. Default: 100ms, and 600ms while nothing changes",
   ),
   electionMs: key("election_timeout", durationOr(RAFT.electionMs, { minMs: 50, maxMs: 50_000 })).describe(

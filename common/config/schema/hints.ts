@@ -1,7 +1,7 @@
 import * as z from "zod";
 
 /** The meaning of a schema whose input types do not show it. Used by coerce.ts. */
-export type SchemaHint = "duration" | "path";
+export type SchemaHint = "duration" | "subsecond" | "path";
 
 export const hints = z.registry<{ readonly hint: SchemaHint }>();
 

@@ -126,7 +126,8 @@ function checkResult(
   }
   if (shape.hints.has("duration") && (typeof result === "number" || typeof result === "string")) {
     // Small values are normal for a setting whose default is below one second.
-    const advice = /^\d+ms$/.test(String(shape.defaultValue)) ? null : bareNumberAdvice(String(result));
+    const isShort = /^\d+ms$/.test(String(shape.defaultValue)) || shape.hints.has("subsecond");
+    const advice = isShort ? null : bareNumberAdvice(String(result));
     if (advice !== null) reporter.warn(path, advice);
   }
   if (!(raw instanceof RawScalar) || raw.text === "") return result;
