@@ -209,7 +209,8 @@ const REGRESSIONS = {
   "no coordinator reaches all servers, and one server waits for a role": "3610796 --faults 3,4,5",
   "the old primary is removed during the failover": "3612122 --wait-replicas 1 --faults 1,2,3,6",
   "all servers restart unfenced, and a former primary has diverged": "3612804 --wait-replicas 1 --faults 1,3",
-  "all servers shut down, and the primary's host loses power meanwhile": "20673 --wait-replicas 2",
+  "all servers shut down, and the primary's host loses power meanwhile":
+    "20673 --wait-replicas 2 --faults 1,2,4,5",
   "the primary receives nothing, and its agent reports the fence": "3621892 --faults 3,4",
   "a host dies slowly": "3620801 --faults 4,6",
   "the last replica of an isolated primary is removed": "3630068 --faults 1,3,6",
