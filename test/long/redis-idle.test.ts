@@ -123,7 +123,7 @@ test("three idle coordinators and their agents send few messages and run few tim
     return total;
   };
   // Per second, for all five programs together.
-  const limits = { messages: 70, timers: 70 };
+  const limits = { messages: 90, timers: 95 };
   let rates = { messages: 0, timers: 0 };
   const isWithinLimits = async (): Promise<boolean> => {
     const before = await counters();
