@@ -26,6 +26,6 @@ test("a starved process extends its timeouts after a second, up to a limit, unti
 
   assert.ok(pass(1, 70, 600) > 3);
   assert.equal(pass(600, 1, 999), 5);
-  assert.ok(pass(5, 10, 0) > 3);
-  assert.equal(pass(60, 10, 0), 1);
+  assert.ok(pass(2, 10, 0) > 3);
+  assert.equal(pass(6, 10, 0), 1);
 });

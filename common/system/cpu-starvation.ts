@@ -7,8 +7,8 @@ const WAIT_MIN_MS = 100;
 /** Waiting twice as long as running is still normal on a busy host. */
 const NORMAL_WAIT_RATIO = 2;
 const FACTOR_MAX = 5;
-/** The waits come in bursts, so the factor halves only after this long. */
-const HALF_LIFE_MS = 20_000;
+/** The waits come in bursts, so the factor halves only after this long. A longer time would delay elections after a start. */
+const HALF_LIFE_MS = 3_000;
 
 /** How long the main thread has run, and how long it has waited for a core. A stopped process does neither. */
 export type SchedulerTimes = { readonly runMs: number; readonly waitMs: number };
