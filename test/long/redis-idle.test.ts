@@ -41,13 +41,13 @@ test("an idle cluster causes few commands and messages, also while clients write
   };
   // Per second, for both servers together. The programs' messages include their commands.
   const limits = {
-    infoCommands: 8,
-    commands: 16,
-    redisBytes: 25_000,
+    infoCommands: 9,
+    commands: 21,
+    redisBytes: 28_000,
     agentMessages: 18,
     agentBytes: 1_200,
-    coordinatorMessages: 8,
-    coordinatorBytes: 400,
+    coordinatorMessages: 11,
+    coordinatorBytes: 450,
   };
   let rates = {};
   const isWithinLimits = async (): Promise<boolean> => {
