@@ -81,8 +81,7 @@ async function simulate(seed: number, wrap: (disk: Disk) => Disk = (disk) => dis
     if (random() < 0.3) disk.kill();
     else disk.crash();
     const log = await open({ disk: disk.attach(), clock: systemClock });
-    await check(log, witness);
-    await log.close();
+    await check(log, witness).finally(() => log.close());
   }
 }
 
@@ -150,12 +149,13 @@ async function committed(log: ReplicatedLog, afterIndex: number): Promise<readon
 
 type Machine = { readonly disk: Disk; readonly clock: Clock };
 
-/** The clock of one process. Aborting `lifetime` cancels its pending timers. */
+/** The clock of one process. No timer fires once `lifetime` has aborted, including those that are set later. */
 function clockOf(lifetime: AbortSignal): Clock {
   const clock: Clock = {
     ...systemClock,
     deadline: (durationMs, onExpired) => new Deadline(clock, durationMs, onExpired).cancel,
     after: (durationMs, callback) => {
+      if (lifetime.aborted) return () => undefined;
       const cancel = systemClock.after(durationMs, () => {
         lifetime.removeEventListener("abort", cancel);
         callback();
