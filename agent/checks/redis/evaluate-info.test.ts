@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { infoOptions } from "../../../common/config/checks/info.js";
 import { parseInfo } from "../../../common/redis/info-text.js";
-import { redisFactsOf, evaluateInfo } from "./evaluate-info.js";
+import { CHECKED_LINES, redisFactsOf, evaluateInfo } from "./evaluate-info.js";
 import { findingOfError, classifyErrorReply } from "./replies.js";
 import { ReplyError } from "../../../common/redis/resp/reply-reader.js";
 import { parseRole, roleFromHello, roleFromInfo } from "../../../common/redis/role.js";
@@ -26,7 +26,7 @@ function evaluate({
   const finding = evaluateInfo(
     {
       role: parseRole(role),
-      fields: parseInfo(["# Section", ...text, ""].join("\r\n")),
+      fields: parseInfo(["# Section", ...text, ""].join("\r\n"), CHECKED_LINES),
       minReplicasToWrite: minReplicas ?? null,
       pingSeconds: pingSeconds ?? null,
     },
@@ -138,6 +138,7 @@ test("a replica that never synced fails, and one that lost its primary follows s
 test("the role is read from INFO if ROLE is forbidden", () => {
   const fields = parseInfo(
     "role:slave\r\nmaster_host:::1\r\nmaster_port:6379\r\nmaster_link_status:up\r\nslave_repl_offset:7\r\n",
+    CHECKED_LINES,
   );
 
   assert.deepEqual(roleFromInfo(fields), {

@@ -2,7 +2,7 @@ import type { InfoOptions } from "../../../common/config/checks/info.js";
 import { formatDuration } from "../../../common/text/duration.js";
 import type { Facts } from "../../../common/model/observation.js";
 import { counted } from "../../../common/text/plural.js";
-import { countKeys, numberOf, type InfoFields } from "../../../common/redis/info-text.js";
+import { countKeys, linesNamed, numberOf, type InfoFields } from "../../../common/redis/info-text.js";
 import type { ProbeFinding } from "../check.js";
 import { standbyFinding } from "./replies.js";
 import type { RedisRole } from "../../../common/redis/role.js";
@@ -226,6 +226,23 @@ const REPORTED_FIELDS = [
   "rdb_last_bgsave_status",
   "aof_last_write_status",
 ] as const;
+
+/** The lines of INFO that the check reads: for its facts, its rules, the role and the server's process. */
+export const CHECKED_LINES = linesNamed([
+  ...REPORTED_FIELDS,
+  String.raw`db\d+`,
+  "async_loading",
+  "cluster_enabled",
+  "cluster_state",
+  "mem_not_counted_for_evict",
+  "min_slaves_good_slaves",
+  "paused_actions",
+  "role",
+  "master_host",
+  "master_port",
+  "process_id",
+  "tcp_port",
+]);
 
 /** The server's `facts` (node metadata). The keys are INFO's field names, except where those are unclear. */
 export function redisFactsOf({ role, fields }: Pick<InfoReplies, "role" | "fields">): Facts {

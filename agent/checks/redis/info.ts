@@ -6,7 +6,7 @@ import { ConnectionError } from "../../../common/redis/resp/connection-error.js"
 import type { RedisConnection } from "../../../common/redis/resp/connection.js";
 import { numberOf, parseInfo, type InfoFields } from "../../../common/redis/info-text.js";
 import { AnnouncedAddress } from "./announced-address.js";
-import { evaluateInfo } from "./evaluate-info.js";
+import { CHECKED_LINES, evaluateInfo } from "./evaluate-info.js";
 import { probeRedisProxy, probeWithoutInfo, sendUnlessRejected } from "./fallbacks.js";
 import { sendOptional } from "./optional-command.js";
 import { findingOfError } from "./replies.js";
@@ -67,7 +67,7 @@ async function queryServer(
   if (info.status === "rejected") return probeWithoutInfo(connection, info.reason, options);
   if (typeof info.value !== "string")
     throw new ConnectionError("protocol", "the reply to INFO is not a string");
-  const fields = await withClusterState(connection, parseInfo(info.value));
+  const fields = await withClusterState(connection, parseInfo(info.value, CHECKED_LINES));
   session.identifyProcess(connection, fields);
   // INFO counts the good replicas only if min-replicas-to-write is set, and omits the setting itself.
   const hasMinReplicas = numberOf(fields, "min_slaves_good_slaves") !== undefined;
@@ -99,7 +99,7 @@ function roleOf(reply: PromiseSettledResult<unknown>, fields: InfoFields): Redis
 async function withClusterState(connection: RedisConnection, fields: InfoFields): Promise<InfoFields> {
   if (fields.get("cluster_enabled") !== "1") return fields;
   const reply = await sendUnlessRejected(connection, "CLUSTER", ["INFO"]);
-  return new Map([...fields, ...parseInfo(String(reply))]);
+  return new Map([...fields, ...parseInfo(String(reply), CHECKED_LINES)]);
 }
 
 /** Reads an integer setting. Null if it is unavailable, as CONFIG is often forbidden. */
