@@ -1,5 +1,6 @@
 import { createRequire } from "node:module";
 import { setFlagsFromString } from "node:v8";
+import { nextRoundMs } from "../async/repeat.js";
 
 /** The larger built-in modules that every daemon needs. */
 const BUILT_INS = [
@@ -54,4 +55,20 @@ export function tuneV8(goal: TuningGoal): void {
   const load = createRequire(import.meta.url);
   for (const name of BUILT_INS) load(`node:${name}`);
   for (const flag of V8_FLAGS[goal]) setFlagsFromString(flag);
+  // Early versions of V8 14 lack the flag.
+  if (goal === "speed" && !/^14\.[0-5]\./.test(process.versions.v8)) growYoungGenerationOnlyIfBusy();
+}
+
+const LOAD_SAMPLE_MS = 5_000;
+/** The share of the time in which a busy event loop has work. */
+const BUSY_SHARE = 0.5;
+
+/** Otherwise it grows to its maximum under any steady work, such as 50 idle Redis clusters. */
+function growYoungGenerationOnlyIfBusy(wasBusy = false): void {
+  setFlagsFromString(`--semi-space-growth-factor=${wasBusy ? 2 : 1}`);
+  const before = performance.eventLoopUtilization();
+  const isBusy = (): boolean => performance.eventLoopUtilization(before).utilization > BUSY_SHARE;
+  const nowMs = performance.now();
+  const waitMs = Math.ceil(nextRoundMs(nowMs + 2, LOAD_SAMPLE_MS) - nowMs);
+  setTimeout(() => growYoungGenerationOnlyIfBusy(isBusy()), waitMs).unref();
 }
