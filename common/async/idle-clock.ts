@@ -33,11 +33,6 @@ export class IdleClock implements Clock {
     this.#postponed.clear();
   };
 
-  /** The same timers, with another clock's time. */
-  withTimeOf(other: Clock): Clock {
-    return { ...other, after: this.after, sleep: this.sleep };
-  }
-
   readonly monotonicMs = (): number => this.#base.monotonicMs();
   readonly wallMs = (): number => this.#base.wallMs();
   readonly deadline: Clock["deadline"] = (durationMs, onExpired) =>

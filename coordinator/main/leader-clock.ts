@@ -59,7 +59,7 @@ export function leaderTime(
   };
 }
 
-function withWallTime(clock: Clock, wallMs: () => number): Clock {
+export function withWallTime(clock: Clock, wallMs: () => number): Clock {
   return {
     monotonicMs: () => clock.monotonicMs(),
     wallMs,

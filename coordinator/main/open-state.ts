@@ -26,7 +26,7 @@ import { ownCertificate } from "../members/credentials/own-certificate.js";
 import { TierPassphrase } from "../members/credentials/tier-passphrase.js";
 import { TierWatch } from "../members/health/tier-watch.js";
 import type { Closers } from "../../common/async/closers.js";
-import { leaderClock, steadyClock } from "./leader-clock.js";
+import { leaderClock, steadyClock, withWallTime } from "./leader-clock.js";
 import type { CoordinatorOptions } from "./options.js";
 import { parseAddress } from "../../common/model/address.js";
 import { writeWaitingNote } from "../../common/net/waiting-note.js";
@@ -121,7 +121,7 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
     memberReadiness,
     gaps,
     clock: decisionClock,
-    idleClock: idle.withTimeOf(decisionClock),
+    idleClock: withWallTime(idle, () => decisionClock.wallMs()),
     // Relative paths are resolved against the folder of this coordinator's own file.
     parseConfig: (yaml) =>
       parseConfigAsync(yaml, join(dirname(options.source?.path ?? ""), "configuration"), options.env),

@@ -37,6 +37,9 @@ import { RosterTracker } from "./leases/roster-tracker.js";
 import { sightingsOf, withSightings } from "./watches/sightings.js";
 import type { ServerAttempts, ClusterView, OperatorRequest, ProbeFailure, ServerView } from "./view.js";
 
+/** `TIMING.freshMs` for the report of a resting agent. */
+const RESTING_FRESH_MS = TIMING.freshMs + TIMING.restingBeatMs;
+
 export type ObserverOptions = IsolationOptions & {
   readonly replica: Pick<Replica, "state">;
   readonly leases: Leases;
@@ -98,8 +101,7 @@ export class ClusterObserver {
     // A leader elected after the loss of a host already knows that the host's agent is silent.
     const isSuspect = (addr: string, { runId }: TrackedServer): boolean =>
       runId === "" &&
-      clock.monotonicMs() - (leases.agentOf({ cluster, addr })?.respondedMs ?? Infinity) >
-        TIMING.freshMs + TIMING.restingBeatMs;
+      clock.monotonicMs() - (leases.agentOf({ cluster, addr })?.respondedMs ?? Infinity) > RESTING_FRESH_MS;
     const probeAll = (waitedMs: number): Promise<boolean[]> =>
       Promise.all(
         [...this.#servers].map(([addr, server]) => server.probe.refresh(isSuspect(addr, server), waitedMs)),
@@ -188,7 +190,7 @@ export class ClusterObserver {
       return -Infinity;
     if (tracker.isKeyCountWorthCommitting(record.replication, nowMs)) return -Infinity;
     // The leader's own probes must have timed out by `down_after`.
-    const freshMs = restsWith(policy.downAfterMs) ? TIMING.freshMs + TIMING.restingBeatMs : TIMING.freshMs;
+    const freshMs = restsWith(policy.downAfterMs) ? RESTING_FRESH_MS : TIMING.freshMs;
     return oldestMs + Math.min(freshMs, policy.downAfterMs / 2);
   }
 
