@@ -37,8 +37,6 @@ const RETRY_BACKOFF = { firstMs: TIMING.spinMs, maxMs: TIMING.instantMs, factor:
 const QUERY_GAP_PER_SERVER_MS = 3;
 /** An agent with more servers than this checks each of them only in every second or third beat. */
 const CHECKS_PER_BEAT = 100;
-/** The same for the replicas of a resting agent. No failover counts from their last reply. */
-const RESTING_CHECKS_PER_BEAT = 20;
 
 const REASONS: Readonly<Record<FenceReason, string>> = {
   restarted: "the server restarted, and may hold less data than its replicas",
@@ -259,8 +257,7 @@ export class FencerRunner {
         ? decision.kind === "granted"
         : status?.isLinkUp === true && decision.kind === "refused";
     if (!isWorking || !redis.isResponding) return 1;
-    const perBeat = beat.isResting && phase.kind !== "primary" ? RESTING_CHECKS_PER_BEAT : CHECKS_PER_BEAT;
-    return Math.max(1, Math.min(Math.ceil(serverCount() / perBeat), beat.beatsPerPollMax));
+    return Math.max(1, Math.min(Math.ceil(serverCount() / CHECKS_PER_BEAT), beat.beatsPerPollMax));
   }
 
   async #check(isRoutine: boolean): Promise<void> {

@@ -22,6 +22,7 @@ function fencersOf(
     canSave: true,
     peer: "local",
     runId: "",
+    role: "role:master",
     requests: 0,
     stall: undefined,
     onRequest: () => {},
@@ -29,8 +30,8 @@ function fencersOf(
   const connections = [];
   const connect = (addr: string): RedisSocket => {
     open.add(addr);
-    let role = "role:master";
-    const connection = { sent: [], isEnded: false };
+    let { role } = host;
+    const connection = { addr, sent: [], isEnded: false };
     const end = () => {
       connection.isEnded = true;
       open.delete(addr);
@@ -366,4 +367,22 @@ test("resting agents send their requests together, whenever they started", async
   }
 
   assert.ok(Math.max(...times) - Math.min(...times) < 10, times.join());
+});
+
+test("a resting agent with 100 replicas would see the manual promotion of each within 0.7 s", async () => {
+  const { clock, connections, host, fencers, assign, respond } = fencersOf();
+  const refused = Array.from({ length: 100 }, (_, at) => ({ cluster: "cache", addr: `a:${at + 1}` }));
+  host.role = "role:slave\r\nmaster_host:p\r\nmaster_port:1\r\nmaster_link_status:up";
+  host.onRequest = () => clock.after(5, () => respond({ refused, shortestLeaseMs: 5_000, mayRest: true }));
+  assign(...refused.map(({ addr }) => addr));
+  void fencers.run(new AbortController().signal);
+  await clock.advance(3_000);
+
+  for (let period = 0; period < 5; period++) {
+    for (const { sent } of connections) sent.length = 0;
+    await clock.advance(700);
+    const sampled = connections.filter(({ addr, sent }) => addr !== "p:1" && sent.includes("INFO"));
+    assert.equal(sampled.length, 100);
+  }
+  fencers.close();
 });
