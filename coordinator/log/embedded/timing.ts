@@ -24,7 +24,7 @@ export const RAFT_TIMING_DEFAULTS: RaftTiming = {
 
 /** A little longer than agents wait between lease requests, whose quorum rounds then serve as the heartbeats. */
 const IDLE_HEARTBEAT_MS = 600;
-/** Followers wait for two idle heartbeats, which must not take much longer than the election timeout. */
+/** The rest of the election timeout is how long an idle leader may stall. */
 const IDLE_SHARE_MAX = 0.6;
 
 /** With fewer heartbeats per election timeout, a single late one can cause an election. */

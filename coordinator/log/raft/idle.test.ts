@@ -47,12 +47,12 @@ test("reads twice per second replace all heartbeats", () => {
   }
 });
 
-test("a leader that hangs while idle is replaced within 1.25 s", () => {
+test("a leader that hangs while idle is replaced within 1.1 s", () => {
   for (const phase of PHASES) {
     const tier = idleTier(phase);
 
     tier.crash("a");
-    tier.pass(1.25 * SECOND);
+    tier.pass(Math.round(1.1 * SECOND));
 
     assert.equal(tier.core("b").role, "leader", `after ${phase} ticks`);
   }

@@ -144,9 +144,9 @@ export class RoleMachine {
     this.#self.setLeader(leaderId);
     if (this.#state.name !== "follower") this.becomeFollower(this.#self.term, leaderId);
     this.#restartTimer();
-    // The first voter waits one tick more than the election timeout, so that the others have lost contact too.
-    const { electionTicks, idleHeartbeatTicks = 0 } = this.#self.config;
-    const firstTicks = Math.max(electionTicks + 1, 2 * idleHeartbeatTicks);
+    // The first voter waits a little longer than the election timeout, so that the others have lost contact too.
+    const { electionTicks, heartbeatTicks } = this.#self.config;
+    const firstTicks = electionTicks + heartbeatTicks;
     this.#campaignAfterTicks = Math.min(firstTicks + this.#staggerTicks(leaderId), 2 * electionTicks - 1);
   }
 
