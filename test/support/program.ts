@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { createWriteStream } from "node:fs";
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 
@@ -68,8 +68,9 @@ export function runProgram(
   createInterface({ input: child.stderr }).on("line", (line) => {
     copy?.write(`${line}\n`);
     const logged = parseLine(line);
-    // Uncaught, so that it fails whichever test is running.
-    if (logged?.event === "daemon.runtime_warning" || /^\(node:\d+\) /.test(line))
+    const isWarning = logged?.event === "daemon.runtime_warning" || /^\(node:\d+\) /.test(line);
+    // Uncaught, so that it fails whichever test is running. An earlier release can no longer be corrected.
+    if (isWarning && relative(root, ROOT) === "")
       throw new Error(`${name} printed a warning of Node ${process.version}: ${line}`);
     if (logged === null) plainOutput += `${line}\n`;
     else {
