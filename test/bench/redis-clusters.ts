@@ -49,7 +49,12 @@ type Side = {
   readonly supervisors: BenchProcess[];
   aloneCpu: number;
 };
-type Idle = { readonly cpu: number; readonly redisCpu: number; readonly rssMb: number };
+type Idle = {
+  readonly cpu: number;
+  readonly redisCpu: number;
+  readonly rssMb: number;
+  readonly privateMb: number;
+};
 type Crash = { readonly outageMs: number; readonly worstMs: number; readonly otherRefusals: number };
 type Row = { readonly clusters: number; readonly side: string } & Partial<Idle & Crash>;
 
@@ -64,12 +69,24 @@ process.stdout.write(
   isJson
     ? `${JSON.stringify(rows)}\n`
     : textTable(
-        ["", "clusters", "CPU %", "added in Redis %", "RSS MB", "outage ms", "worst ms", "refused elsewhere"],
+        [
+          "",
+          "clusters",
+          "CPU %",
+          "added in Redis %",
+          "RSS MB",
+          "private MB",
+          "outage ms",
+          "worst ms",
+          "refused elsewhere",
+        ],
         rows.map((row) => [
           row.side,
           cell(row.clusters),
           ...[row.cpu, row.redisCpu].map((value) => cell(value, 1)),
-          ...[row.rssMb, row.outageMs, row.worstMs, row.otherRefusals].map((value) => cell(value)),
+          ...[row.rssMb, row.privateMb, row.outageMs, row.worstMs, row.otherRefusals].map((value) =>
+            cell(value),
+          ),
         ]),
       ),
 );
@@ -140,11 +157,8 @@ async function idleRounds({ pairs, supervisors, aloneCpu }: Side, seconds = numb
   for (let round = 0; round < numbers.rounds; round++)
     rounds.push(await Promise.all([supervisors, processesOf(pairs)].map((each) => cpuOver(seconds, each))));
   const medianOf = (column: number): number => median(rounds.map((each) => each[column] ?? Number.NaN));
-  return {
-    cpu: medianOf(0),
-    redisCpu: medianOf(1) - aloneCpu,
-    rssMb: usageOfAll(supervisors.map(({ pid }) => pid)).rssMb,
-  };
+  const { rssMb, privateMb } = usageOfAll(supervisors.map(({ pid }) => pid));
+  return { cpu: medianOf(0), redisCpu: medianOf(1) - aloneCpu, rssMb, privateMb };
 }
 
 /** A round's outage is the longest time without an acknowledged write in any cluster whose primary has crashed. */

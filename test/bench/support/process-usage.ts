@@ -5,6 +5,8 @@ export type ProcessUsage = {
   /** User and system time of all threads, with a resolution of 10 ms. */
   readonly cpuMs: number;
   readonly rssMb: number;
+  /** RSS without the program files, which processes share. */
+  readonly privateMb: number;
 };
 
 /** The kernel's USER_HZ: 100 on every Linux that Node runs on. */
@@ -16,8 +18,13 @@ export function usageOf(pid: number): ProcessUsage {
   // The command name is in parentheses and may contain spaces. The text after it starts with the third field.
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   const ticks = Number(fields[11]) + Number(fields[12]);
-  const rss = /^VmRSS:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"));
-  return { cpuMs: ticks * TICK_MS, rssMb: Number(rss?.[1] ?? Number.NaN) / 1_024 };
+  const status = readFileSync(`/proc/${pid}/status`, "utf8");
+  const megabytes = (line: RegExp): number => Number(line.exec(status)?.[1] ?? Number.NaN) / 1_024;
+  return {
+    cpuMs: ticks * TICK_MS,
+    rssMb: megabytes(/^VmRSS:\s+(\d+)/m),
+    privateMb: megabytes(/^RssAnon:\s+(\d+)/m),
+  };
 }
 
 export function usageOfAll(pids: readonly number[]): ProcessUsage {
@@ -25,6 +32,7 @@ export function usageOfAll(pids: readonly number[]): ProcessUsage {
   return {
     cpuMs: each.reduce((sum, { cpuMs }) => sum + cpuMs, 0),
     rssMb: each.reduce((sum, { rssMb }) => sum + rssMb, 0),
+    privateMb: each.reduce((sum, { privateMb }) => sum + privateMb, 0),
   };
 }
 
