@@ -22,6 +22,7 @@ async function exit(code: number): Promise<never> {
 const interrupted = new Promise<never>((_resolve, reject) => {
   for (const signal of ["SIGINT", "SIGTERM"])
     process.on(signal, () => reject(new Error(`received ${signal}`)));
+  process.on("uncaughtException", reject);
 });
 try {
   await installPrograms(["redis-server", "haproxy"]);
