@@ -192,6 +192,8 @@ export const SINCE = {
   convergentTriggers: 23,
   /** A failover policy has `accept_data_loss`, an interim primary gets traffic despite its override, records follow a rename, and evidence has a term. */
   unattendedFailover: 23,
+  /** The state is pruned every minute instead of every hour. */
+  promptPruning: 23,
 } as const;
 
 export type Feature = keyof typeof SINCE;

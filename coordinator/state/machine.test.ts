@@ -212,6 +212,22 @@ test("a decision applies and records only the transitions that are not stale", (
   assert.equal(stale.result.isAccepted, false);
 });
 
+test("the evidence of a node that keeps flapping does not pile up for an hour", () => {
+  const tier = new Tier();
+  tier.propose({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: "test" });
+  tier.configure(clusterOf({ name: "web", nodes: [nodeOf(A)] }));
+  let mostKept = 0;
+
+  for (let second = 0; second < 1_800; second++) {
+    const { state } = tier.node(A);
+    tier.atMs += 1_000;
+    assert.ok(tier.cut([[A, state, state === "healthy" ? "down" : "healthy"]]).result.isAccepted);
+    mostKept = Math.max(mostKept, tier.machine.view.cuts.length);
+  }
+
+  assert.ok(mostKept >= 10 && mostKept < 100, String(mostKept));
+});
+
 test("the damping penalty grows only when a node gets worse (down 1000, degraded 500), halves each minute and is capped", () => {
   const tier = new Tier().configure(clusterOf({ name: "web", nodes: [nodeOf(A)] }));
 

@@ -6,7 +6,7 @@ import { definitionOf } from "./commands.js";
 import type { Command } from "./commands.js";
 import { ACCEPTED, ApplyContext } from "./context.js";
 import { pruneDecisions } from "./nodes/decisions.js";
-import { assertLevelSupported } from "./features.js";
+import { allows, assertLevelSupported } from "./features.js";
 import { placementsOf, reconcileHostRuns } from "./triggers/host-runs.js";
 import type { CommandResult, EventRecord, StateView } from "./model.js";
 import { NodeRecords } from "./nodes/node-records.js";
@@ -21,6 +21,7 @@ import { emptyState } from "./state.js";
 import type { State } from "./state.js";
 import { FailoverRecords } from "./failover/failover-records.js";
 
+const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;
 
 /** The effect of applying one log entry. It is identical on every coordinator. */
@@ -67,7 +68,8 @@ export class StateMachine {
     const { command, by, atMs: stampMs, requestId } = decodeCommand(entry.payload, index);
     if (command.type === "raiseFeatureLevel") assertLevelSupported(command);
     const atMs = Math.max(stampMs, state.atMs);
-    const isNewHour = Math.floor(atMs / HOUR_MS) !== Math.floor(state.atMs / HOUR_MS);
+    const pruneEveryMs = allows(state, "promptPruning") ? MINUTE_MS : HOUR_MS;
+    const isPruningDue = Math.floor(atMs / pruneEveryMs) !== Math.floor(state.atMs / pruneEveryMs);
     Object.assign(state, position, { atMs });
     const earlierResult = requestId === undefined ? null : resultOfDuplicate(state, requestId, command.type);
     if (earlierResult !== null) return { position, command: null, result: earlierResult, events: [] };
@@ -79,7 +81,7 @@ export class StateMachine {
     const placements = updates.includes("runHosts") ? placementsOf(state, agentId) : null;
     const result = apply(context, command);
     // Pruning needs no timer, because the state grows only when entries are applied.
-    if (isNewHour) {
+    if (isPruningDue) {
       pruneRunsOfRemovedClusters(context);
       pruneDecisions(context);
     }
