@@ -110,15 +110,25 @@ export async function startFleetTier(
   return { coordinators, daemons, haproxy, ports, yamlOf, reload };
 }
 
-async function reloadDaemon({ id, file, events, signal }: Daemon, revision: number): Promise<void> {
-  const before = events.length;
+/** Retries, because a coordinator that has missed one revision would report a conflict for all later ones. */
+async function reloadDaemon(daemon: Daemon, revision: number): Promise<void> {
+  const { id, file } = daemon;
   writeFileSync(file, readFileSync(file, "utf8").replaceAll(REVISION, `revision-${revision}`));
+  let error: unknown;
+  await until(
+    async () => (error = await reloadError(daemon)) === null,
+    () => `${id} reloads its file: ${JSON.stringify(error)}`,
+  );
+}
+
+async function reloadError({ id, events, signal }: Daemon): Promise<unknown> {
+  const before = events.length;
   signal("SIGHUP");
   const { event, error } = await until(
     () => events.slice(before).find((line) => /^config\.reload(ed|_failed)$/.test(line.event)) ?? null,
     `${id} reloads its file`,
   );
-  if (event !== "config.reloaded") throw new Error(`${id} cannot reload: ${JSON.stringify(error)}`);
+  return event === "config.reloaded" ? null : error;
 }
 
 function fleetYaml(
