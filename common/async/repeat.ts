@@ -4,7 +4,7 @@ import type { Clock } from "./clock.js";
 const ROUND_MS = 500;
 const ROUND_MAX_MS = 1_000;
 /** A timer may fire this early. */
-const EARLY_MS = 5;
+export const EARLY_MS = 5;
 
 /**
  * The time until a periodic task runs again: at most about `intervalMs`, and ending on a round time. All such tasks of a

@@ -1,6 +1,6 @@
 import { createRequire } from "node:module";
 import { setFlagsFromString } from "node:v8";
-import { nextRoundMs } from "../async/repeat.js";
+import { EARLY_MS, nextRoundMs } from "../async/repeat.js";
 
 /** The larger built-in modules that every daemon needs. */
 const BUILT_INS = [
@@ -69,6 +69,6 @@ function growYoungGenerationOnlyIfBusy(wasBusy = false): void {
   const before = performance.eventLoopUtilization();
   const isBusy = (): boolean => performance.eventLoopUtilization(before).utilization > BUSY_SHARE;
   const nowMs = performance.now();
-  const waitMs = Math.ceil(nextRoundMs(nowMs + 2, LOAD_SAMPLE_MS) - nowMs);
+  const waitMs = Math.ceil(nextRoundMs(nowMs + EARLY_MS, LOAD_SAMPLE_MS) - nowMs);
   setTimeout(() => growYoungGenerationOnlyIfBusy(isBusy()), waitMs).unref();
 }

@@ -17,6 +17,9 @@ const UPTIME_TOLERANCE_SECONDS = 5;
 /** A renamed program is recognized by the background thread that every server has. */
 const THREAD_NAME = /^(redis|valkey|keydb|bio_close_file)/;
 
+/** What `findRedisProcess` reads of INFO. */
+export const PROCESS_FIELDS = ["process_id", "uptime_in_seconds", "tcp_port"];
+
 type Candidate = {
   readonly pid: number;
   readonly process: RedisProcess;

@@ -55,6 +55,18 @@ export function joinAddress(host: unknown, port: unknown): string {
   return name.includes(":") ? `[${name}]:${String(port)}` : `${name}:${String(port)}`;
 }
 
+/** What `roleFromInfo` reads. */
+export const ROLE_FIELDS = [
+  "role",
+  "redis_mode",
+  "master_host",
+  "master_port",
+  "master_link_status",
+  "master_sync_in_progress",
+  "master_repl_offset",
+  "slave_repl_offset",
+];
+
 /** The role from INFO, for users whose ACL does not allow ROLE. */
 export function roleFromInfo(fields: InfoFields): RedisRole {
   switch (fields.get("role")) {

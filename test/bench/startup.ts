@@ -4,7 +4,6 @@
  * Run `npm run build`, then: node --import tsx test/bench/startup.ts [--rounds 11] [--idle 45] [--idle-rounds 5] [--redis 1] [--json] [OTHER_CHECKOUT ...]
  * Other built checkouts are measured in the same rounds. `--redis 1` makes both daemons load the Redis module.
  */
-import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -117,9 +116,6 @@ async function measureIdle(checkout: string): Promise<Record<string, number>> {
 }
 
 function memoryOf(name: string, pid: number): Record<string, number> {
-  const anonymous = /^RssAnon:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"));
-  return {
-    [`${name}, MB of RSS`]: usageOf(pid).rssMb,
-    [`${name}, private MB`]: Number(anonymous?.[1]) / 1_024,
-  };
+  const { rssMb, privateMb } = usageOf(pid);
+  return { [`${name}, MB of RSS`]: rssMb, [`${name}, private MB`]: privateMb };
 }

@@ -5,7 +5,8 @@ import { counted } from "../../../common/text/plural.js";
 import { countKeys, linesNamed, numberOf, type InfoFields } from "../../../common/redis/info-text.js";
 import type { ProbeFinding } from "../check.js";
 import { standbyFinding } from "./replies.js";
-import type { RedisRole } from "../../../common/redis/role.js";
+import { PROCESS_FIELDS } from "../../../common/redis/find-process.js";
+import { ROLE_FIELDS, type RedisRole } from "../../../common/redis/role.js";
 
 type InfoLimits = Pick<InfoOptions, "require_role" | "max_lag" | "max_lag_bytes" | "stale_replica">;
 type Rule = (replies: InfoReplies, limits: InfoLimits) => Problem | null;
@@ -237,11 +238,8 @@ export const CHECKED_LINES = linesNamed([
   "mem_not_counted_for_evict",
   "min_slaves_good_slaves",
   "paused_actions",
-  "role",
-  "master_host",
-  "master_port",
-  "process_id",
-  "tcp_port",
+  ...ROLE_FIELDS,
+  ...PROCESS_FIELDS,
 ]);
 
 /** The server's `facts` (node metadata). The keys are INFO's field names, except where those are unclear. */

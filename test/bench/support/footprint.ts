@@ -1,4 +1,4 @@
-import { readFileSync, readdirSync, statSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
 
 import type { ControlService } from "../../../proto/gen/clusterduck/v1/control_pb.js";
@@ -9,7 +9,7 @@ import { savedState } from "../../support/snapshots.js";
 import type { FastClock } from "./fast-clock.js";
 import { rounded } from "./figures.js";
 import type { FleetTier } from "./fleet-tier.js";
-import { familyOf } from "./process-usage.js";
+import { familyOf, usageOf } from "./process-usage.js";
 
 /** Resource usage by label, in display order. */
 export type Footprint = Readonly<Record<string, number>>;
@@ -89,15 +89,14 @@ export function findLeaks(samples: readonly Footprint[]): readonly string[] {
 
 /** The sum for these processes. One that has exited counts as nothing. */
 function resourcesOf(pids: readonly number[]): Footprint {
-  const sum = (figureOf: (folder: string) => number): number =>
-    pids.reduce((total, pid) => total + tryOr(() => figureOf(`/proc/${pid}`), 0), 0);
-  const megabytes = (line: RegExp): number =>
-    sum((folder) => Number(line.exec(readFileSync(`${folder}/status`, "utf8"))?.[1] ?? 0) / 1024);
+  // A zombie's memory is NaN.
+  const sum = (figureOf: (pid: number) => number): number =>
+    pids.reduce((total, pid) => total + (tryOr(() => figureOf(pid), 0) || 0), 0);
   return {
-    "RSS MB": megabytes(/^VmRSS:\s+(\d+)/m),
-    "private MB": megabytes(/^RssAnon:\s+(\d+)/m),
-    descriptors: sum((folder) => readdirSync(`${folder}/fd`).length),
-    threads: sum((folder) => readdirSync(`${folder}/task`).length),
+    "RSS MB": sum((pid) => usageOf(pid).rssMb),
+    "private MB": sum((pid) => usageOf(pid).privateMb),
+    descriptors: sum((pid) => readdirSync(`/proc/${pid}/fd`).length),
+    threads: sum((pid) => readdirSync(`/proc/${pid}/task`).length),
   };
 }
 
