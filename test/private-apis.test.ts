@@ -18,7 +18,7 @@ import type { TestContext } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
 import { fileURLToPath } from "node:url";
 import { Client, credentials, Server, ServerCredentials, ServerInterceptingCall } from "@grpc/grpc-js";
-import { V8_FLAGS } from "../common/daemon/tune-v8.js";
+import { V8_FLAGS, V8_FLAGS_BY_LOAD } from "../common/daemon/tune-v8.js";
 import { createGrpcCheck } from "../agent/checks/grpc.js";
 import type { JsonObject } from "../common/config/json.js";
 import { assertCanListen } from "../common/grpc/server.js";
@@ -206,7 +206,8 @@ describe("options that are ignored when unknown", () => {
       .filter((text) => text.includes("setFlagsFromString"))
       .join("");
     const permanent = [...source.matchAll(/setFlagsFromString\(["`]--(?:no-)?([a-z-]+)/g)];
-    const tuning = Object.values(V8_FLAGS).flat();
+    const byLoad = Object.values(V8_FLAGS_BY_LOAD).flatMap(({ idle, busy }) => [...idle, ...busy]);
+    const tuning = [...Object.values(V8_FLAGS).flat(), ...byLoad];
     const applied = [...tuning.join(" ").matchAll(/--(?:no-)?([a-z-]+)/g)];
     const known = execFileSync(process.execPath, ["--v8-options"], { encoding: "utf8" });
 

@@ -38,15 +38,26 @@ export const V8_FLAGS: Readonly<Record<TuningGoal, readonly string[]>> = {
   speed: COMMON_FLAGS,
   memory: [
     ...COMMON_FLAGS,
-    // Compacts the heap after a peak.
-    "--optimize-for-size",
     // Objects that live until a check's next run must not count as long-lived.
     "--no-allocation-site-pretenuring",
-    // Frees the bytecode of the start, 4 MB, in the first idle collections. Functions with machine code keep theirs.
-    "--bytecode-old-age=1",
     // The larger compiler adds 5 MB of RSS, and makes an agent no faster.
     ...(HAS_MAGLEV ? ["--no-turbofan"] : []),
   ],
+};
+
+type ByLoad = { readonly idle: readonly string[]; readonly busy: readonly string[] };
+
+/** These save memory at the cost of CPU time. A busy daemon would collect garbage instead of catching up. */
+export const V8_FLAGS_BY_LOAD: Readonly<Record<TuningGoal, ByLoad>> = {
+  // The young generation would grow to its maximum under any steady work. Early versions of V8 14 lack the flag.
+  speed: /^14\.[0-5]\./.test(process.versions.v8)
+    ? { idle: [], busy: [] }
+    : { idle: ["--semi-space-growth-factor=1"], busy: ["--semi-space-growth-factor=2"] },
+  // Compact the heap after a peak, and free the bytecode of the start, 4 MB.
+  memory: {
+    idle: ["--optimize-for-size", "--bytecode-old-age=1"],
+    busy: ["--no-optimize-for-size", "--bytecode-old-age=6"],
+  },
 };
 
 /** Sets V8's flags for a daemon. Call it before the rest of the daemon is loaded. */
@@ -55,20 +66,18 @@ export function tuneV8(goal: TuningGoal): void {
   const load = createRequire(import.meta.url);
   for (const name of BUILT_INS) load(`node:${name}`);
   for (const flag of V8_FLAGS[goal]) setFlagsFromString(flag);
-  // Early versions of V8 14 lack the flag.
-  if (goal === "speed" && !/^14\.[0-5]\./.test(process.versions.v8)) growYoungGenerationOnlyIfBusy();
+  followLoad(V8_FLAGS_BY_LOAD[goal]);
 }
 
 const LOAD_SAMPLE_MS = 5_000;
-/** The share of the time in which a busy event loop has work. */
+/** The share of the time in which a busy event loop has work. It includes the wait for a core. */
 const BUSY_SHARE = 0.5;
 
-/** Otherwise it grows to its maximum under any steady work, such as 50 idle Redis clusters. */
-function growYoungGenerationOnlyIfBusy(wasBusy = false): void {
-  setFlagsFromString(`--semi-space-growth-factor=${wasBusy ? 2 : 1}`);
+function followLoad(flags: ByLoad, wasBusy = false): void {
+  for (const flag of wasBusy ? flags.busy : flags.idle) setFlagsFromString(flag);
   const before = performance.eventLoopUtilization();
   const isBusy = (): boolean => performance.eventLoopUtilization(before).utilization > BUSY_SHARE;
   const nowMs = performance.now();
   const waitMs = Math.ceil(nextRoundMs(nowMs + EARLY_MS, LOAD_SAMPLE_MS) - nowMs);
-  setTimeout(() => growYoungGenerationOnlyIfBusy(isBusy()), waitMs).unref();
+  setTimeout(() => followLoad(flags, isBusy()), waitMs).unref();
 }
