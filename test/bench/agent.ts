@@ -16,6 +16,7 @@ import type { Checker } from "./support/checkers.js";
 import { median, readComparison, rounded, textTable } from "./support/figures.js";
 import type { Build } from "./support/figures.js";
 import { exactCpuMs, loadAverage, usageOf } from "./support/process-usage.js";
+import type { ProcessUsage } from "./support/process-usage.js";
 import { ALONE_ON_CPU } from "./support/program.js";
 
 // With this variable set, every Node process holds a certificate file in memory.
@@ -43,11 +44,13 @@ const LABELS = {
   cpuPercent: "CPU, % of a core",
   rssMb: "RSS, MB",
   rssMaxMb: "highest RSS, MB",
+  privateMb: "private MB",
   checksPerSecond: "checks per second",
   latenessP50Ms: "lateness p50, ms",
   latenessP99Ms: "lateness p99, ms",
   coordinatorCpuMsPer1000: "coordinator CPU ms per 1,000",
   coordinatorRssMb: "coordinator RSS, MB",
+  coordinatorPrivateMb: "coordinator private MB",
 } as const;
 type Figure = keyof typeof LABELS;
 type Sample = { readonly name: string; readonly cpuMsPer1000: number } & Partial<Record<Figure, number>>;
@@ -105,11 +108,12 @@ async function measure({ name, pid, coordinatorPid = pid, status }: Checker): Pr
     usageOf(coordinatorPid).cpuMs,
   ];
   // Memory rises and falls between garbage collections, so it is sampled every second.
-  const rss: number[] = [];
+  const usages: ProcessUsage[] = [];
   for (let second = 1; second <= numbers.seconds; second++) {
     await sleep(Math.max(0, startedMs + second * 1_000 - performance.now()));
-    rss.push(usageOf(pid).rssMb);
+    usages.push(usageOf(pid));
   }
+  const rss = usages.map(({ rssMb }) => rssMb);
   const [elapsedMs, cpuMs] = [performance.now() - startedMs, exactCpuMs(pid) - cpuBeforeMs];
   const coordinator = usageOf(coordinatorPid);
   const checks = (await status?.())?.checks;
@@ -121,6 +125,7 @@ async function measure({ name, pid, coordinatorPid = pid, status }: Checker): Pr
     cpuPercent: (cpuMs / elapsedMs) * 100,
     rssMb: median(rss),
     rssMaxMb: Math.max(...rss),
+    privateMb: median(usages.map(({ privateMb }) => privateMb)),
     ...(checks && {
       checksPerSecond: (runs / elapsedMs) * 1_000,
       // Of the last ten seconds.
@@ -128,6 +133,7 @@ async function measure({ name, pid, coordinatorPid = pid, status }: Checker): Pr
       latenessP99Ms: checks.latenessP99Ms,
       coordinatorCpuMsPer1000: ((coordinator.cpuMs - coordinatorBeforeMs) / runs) * 1_000,
       coordinatorRssMb: coordinator.rssMb,
+      coordinatorPrivateMb: coordinator.privateMb,
     }),
   };
 }

@@ -205,7 +205,7 @@ async function measureCheckTiming(closers: Closers) {
     }
     const delaysMs = (await takeGapsMs()).map((gapMs) => Math.max(0, gapMs - TIMED_EVERY_MS));
     const elapsedMs = performance.now() - startedMs;
-    const { cpuMs, rssMb } = usageOf(agent.pid);
+    const { cpuMs, rssMb, privateMb } = usageOf(agent.pid);
     return {
       name: phase === "none" ? phase : `${queries.length} ${phase}`,
       checksPerSecond: rounded((delaysMs.length / elapsedMs) * 1_000, 0),
@@ -214,6 +214,7 @@ async function measureCheckTiming(closers: Closers) {
       overloadMax,
       cpuPercent: rounded(((cpuMs - cpuBeforeMs) / elapsedMs) * 100, 0),
       rssMb: rounded(rssMb, 0),
+      privateMb: rounded(privateMb, 0),
       lastResponseMs: isWaking ? rounded(median(wakesMs), 0) : null,
     };
   };
@@ -286,7 +287,17 @@ function report(): void {
     ]),
   );
   const timingTable = textTable(
-    ["queries", "checks/s", "delay p99 ms", "max ms", "overload", "CPU %", "RSS MB", "last response ms"],
+    [
+      "queries",
+      "checks/s",
+      "delay p99 ms",
+      "max ms",
+      "overload",
+      "CPU %",
+      "RSS MB",
+      "private MB",
+      "last response ms",
+    ],
     timing.map((row) => Object.values(row).map((value) => String(value ?? "-"))),
   );
   process.stdout.write(`${detectionTable}\n${timingTable}load before and after ${loads.join(" and ")}\n`);

@@ -185,8 +185,10 @@ async function addAgentsInSteps(tier: CoordinatorTier, fleet: readonly FleetAgen
       "joined in s": rounded(joinMs / 1_000, 0),
       "leader % CPU": rounded(own.cpuPercent, 0),
       "leader MB": rounded(own.rssMb, 0),
+      "leader private MB": rounded(own.privateMb, 0),
       "workers % CPU": rounded(all.cpuPercent - own.cpuPercent, 0),
       "workers MB": rounded(all.rssMb - own.rssMb, 0),
+      "workers private MB": rounded(all.privateMb - own.privateMb, 0),
       "CPU µs/s per agent": rounded(((all.cpuPercent - idle.cpuPercent) * 10_000) / agents, 0),
       "KB per agent": rounded(((all.rssMb - idle.rssMb) * 1_024) / agents, 0),
       ...(await overloadSignsOf(tier)),
@@ -297,8 +299,8 @@ async function untilConnected(member: number, agents: number): Promise<void> {
 async function costOf(pids: readonly number[]) {
   const before = usageOfAll(pids);
   await sleep(numbers.seconds * 1_000);
-  const { cpuMs, rssMb } = usageOfAll(pids);
-  return { cpuPercent: (cpuMs - before.cpuMs) / numbers.seconds / 10, rssMb };
+  const { cpuMs, rssMb, privateMb } = usageOfAll(pids);
+  return { cpuPercent: (cpuMs - before.cpuMs) / numbers.seconds / 10, rssMb, privateMb };
 }
 
 /** Forks a process that emulates some of the agents. The returned function gives its latest connection counts. */

@@ -42,7 +42,7 @@ async function measure(nodes: number) {
     await sleep(IDLE_MS);
     const before = usageOf(tier.coordinator.pid);
     await sleep(IDLE_MS);
-    const { cpuMs, rssMb } = usageOf(tier.coordinator.pid);
+    const { cpuMs, rssMb, privateMb } = usageOf(tier.coordinator.pid);
     const statusMs = await timed("status");
     const changeMs = await timed("nodes", "disable", "c0", addrOf(0));
     const file = join(tier.folder, "snapshot");
@@ -57,6 +57,7 @@ async function measure(nodes: number) {
       nodes,
       "first start s": rounded(startMs / 1_000, 1),
       "memory MB": rounded(rssMb, 0),
+      "private MB": rounded(privateMb, 0),
       "idle % CPU": rounded((100 * (cpuMs - before.cpuMs)) / IDLE_MS, 0),
       "status ms": rounded(statusMs, 0),
       "change ms": rounded(changeMs, 0),
