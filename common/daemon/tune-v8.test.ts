@@ -2,16 +2,18 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 
-/** Counts the garbage collections during a fixed amount of work, in an agent whose event loop has had this load. */
-function collectionsAfter(utilization: number): number {
+/** Counts the garbage collections during a fixed amount of work, in an agent whose event loop has had these loads. */
+function collectionsAfter(...utilizations: readonly number[]): number {
   const program = `
     import { mock } from "node:test";
     import { GCProfiler } from "node:v8";
     import { tuneV8 } from ${JSON.stringify(new URL("tune-v8.ts", import.meta.url).href)};
     mock.timers.enable({ apis: ["setTimeout"] });
-    performance.eventLoopUtilization = () => ({ utilization: ${utilization} });
     tuneV8("memory");
-    mock.timers.tick(60_000);
+    for (const utilization of [${utilizations.join()}]) {
+      performance.eventLoopUtilization = () => ({ utilization });
+      mock.timers.tick(60_000);
+    }
     const profiler = new GCProfiler();
     profiler.start();
     const recent = [];
@@ -21,8 +23,8 @@ function collectionsAfter(utilization: number): number {
   return Number(execFileSync(process.execPath, args, { encoding: "utf8" }));
 }
 
-test("an agent that cannot keep up spends less time on garbage than an idle one", () => {
-  const [idle, saturated] = [collectionsAfter(0.01), collectionsAfter(1)];
+test("an agent collects garbage less often only while it cannot keep up", () => {
+  const [idle, saturated] = [collectionsAfter(1, 0.01), collectionsAfter(0.01, 1)];
 
   assert.ok(saturated < idle / 2, `${saturated} collections when saturated, ${idle} when idle`);
 });

@@ -47,13 +47,13 @@ export const V8_FLAGS: Readonly<Record<TuningGoal, readonly string[]>> = {
 
 type ByLoad = { readonly idle: readonly string[]; readonly busy: readonly string[] };
 
-/** These save memory at the cost of CPU time. A busy daemon would collect garbage instead of catching up. */
+/** `idle` saves memory, but a busy daemon would collect garbage instead of catching up. `busy` has V8's defaults. */
 export const V8_FLAGS_BY_LOAD: Readonly<Record<TuningGoal, ByLoad>> = {
   // The young generation would grow to its maximum under any steady work. Early versions of V8 14 lack the flag.
   speed: /^14\.[0-5]\./.test(process.versions.v8)
     ? { idle: [], busy: [] }
     : { idle: ["--semi-space-growth-factor=1"], busy: ["--semi-space-growth-factor=2"] },
-  // Compact the heap after a peak, and free the bytecode of the start, 4 MB.
+  // Shrink the young generation, compact the heap after a peak, and free the bytecode of the start, 4 MB.
   memory: {
     idle: ["--optimize-for-size", "--bytecode-old-age=1"],
     busy: ["--no-optimize-for-size", "--bytecode-old-age=6"],
