@@ -63,7 +63,8 @@ clusters:
     // The replica is disconnected and cannot reconnect, so it misses the last write.
     await old.kill("SIGSTOP");
     await two.call("CLIENT", "KILL", "TYPE", "replica");
-    await two.set("late", "1");
+    // Without the pause, the leader could see that write before the freeze, and would know the loss.
+    await two.pipeline().set("late", "1").call("CLIENT", "PAUSE", "3000", "ALL").exec();
     await next.kill("SIGSTOP");
     await old.kill("SIGCONT");
     await tier.eventually(["nodes", "list"], ({ out }) => new RegExp(`${next.addr} +down`).test(out));
