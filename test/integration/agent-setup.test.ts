@@ -132,6 +132,29 @@ longTest("setup keeps a server's data, attaches the next server, and can be repe
   assert.equal(await first.call(PASSWORD, "GET", "key"), "kept");
 });
 
+longTest("a wait for a new server ends only when it has the cluster's data", async (t) => {
+  const { host, setup } = await startInstallation(t);
+  const [first, second] = [await startServer(t), await startServer(t)];
+  await first.call(undefined, "SET", "key", "kept");
+  await second.call(undefined, "ACL", "SETUSER", "default", "-replicaof", "-slaveof");
+  await setup("--redis", `cache/${first.port}`, "--yes");
+  await setup("--redis", `cache/127.0.0.2:${second.port}`, "--yes");
+  const wait = (timeout: string) =>
+    host.run("duckctl", "-s", host.grpc, "wait", "nodes", "cache", "--for", "healthy", "--timeout", timeout);
+  await until(
+    async () => /127\.0\.0\.2:\d+ +healthy/.test(await host.duckctl("nodes", "list", "cache")),
+    "the server passes its checks on its own",
+  );
+
+  const early = await wait("1s");
+  assert.equal(early.code, 5);
+  assert.match(early.err, /127\.0\.0\.2:\d+ .*is not the cluster's primary/);
+
+  await second.call(PASSWORD, "ACL", "SETUSER", "default", "+@all");
+  assert.equal((await wait("1m")).code, 0);
+  assert.equal(await second.call(PASSWORD, "GET", "key"), "kept");
+});
+
 longTest("setup explains what it cannot do, and then has changed nothing", async (t) => {
   const { host, setup } = await startInstallation(t);
   const server = await startServer(t);

@@ -43,13 +43,11 @@ export function defineWait(wait: DuckctlCommand, context: CommandContext): void 
           const skipsIdle =
             scope.addr === "" && options.for === "in" && nodes.some(({ rotation }) => rotation === "in");
           return nodes
-            .filter(
-              (node) => stateName(node.state) !== options.for && checkedRotationOf(node) !== options.for,
-            )
+            .filter((node) => !meets(node, options.for))
             .filter(({ rotationRule }) => !skipsIdle || !IDLE_RULES.has(rotationRule))
             .map(
               (node) =>
-                `${node.cluster}/${node.addr} is ${stateName(node.state)} and ${rotationLabel(node.rotation)}${IDLE_RULES.has(node.rotationRule) ? ` (${node.rotationRule})` : ""}`,
+                `${node.cluster}/${node.addr} is ${stateName(node.state)} and ${rotationLabel(node.rotation)}${IDLE_RULES.has(node.rotationRule) ? ` (${isUnattached(node) ? node.rotationReason : node.rotationRule})` : ""}`,
             );
         });
       },
@@ -90,6 +88,16 @@ function unmetConditionsOf({ name, proxies, warnings, wantedGeneration }: Balanc
 
 async function hasConfiguration({ control }: CliSession, call: CliSession["call"]): Promise<boolean> {
   return (await control.getStatus({}, call)).configRevision > 0n;
+}
+
+function meets(node: Node, condition: NodeCondition): boolean {
+  if (condition === "healthy" && isUnattached(node)) return false;
+  return stateName(node.state) === condition || checkedRotationOf(node) === condition;
+}
+
+/** A new Redis server passes its checks before it is made a replica, while it has none of the cluster's data. */
+function isUnattached({ role, rotationRule, rotationReason }: Node): boolean {
+  return role === "" && rotationRule === "standby" && rotationReason !== "";
 }
 
 /** An unchecked node is not ready, even if the proxies use it. */
