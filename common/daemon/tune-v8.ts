@@ -73,11 +73,12 @@ const LOAD_SAMPLE_MS = 5_000;
 /** The share of the time in which a busy event loop has work. It includes the wait for a core. */
 const BUSY_SHARE = 0.5;
 
-function followLoad(flags: ByLoad, wasBusy = false): void {
-  for (const flag of wasBusy ? flags.busy : flags.idle) setFlagsFromString(flag);
+function followLoad(flags: ByLoad, wasBusy = false, current?: readonly string[]): void {
+  const wanted = wasBusy ? flags.busy : flags.idle;
+  if (wanted !== current) for (const flag of wanted) setFlagsFromString(flag);
   const before = performance.eventLoopUtilization();
   const isBusy = (): boolean => performance.eventLoopUtilization(before).utilization > BUSY_SHARE;
   const nowMs = performance.now();
   const waitMs = Math.ceil(nextRoundMs(nowMs + EARLY_MS, LOAD_SAMPLE_MS) - nowMs);
-  setTimeout(() => followLoad(flags, isBusy()), waitMs).unref();
+  setTimeout(() => followLoad(flags, isBusy(), wanted), waitMs).unref();
 }

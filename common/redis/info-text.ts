@@ -8,7 +8,7 @@ const EVERY_LINE = linesNamed(["[^#:\\r\\n][^:\\r\\n]*"]);
 
 /** For `parseInfo`. Reading the quarter of the fields that a check needs takes a third of the time. */
 export function linesNamed(patterns: readonly string[]): RegExp {
-  return new RegExp(`(?:^|\\n)(${patterns.join("|")}):([^\\r]*)`, "g");
+  return new RegExp(`(?:^|\\n)(${[...new Set(patterns)].join("|")}):([^\\r]*)`, "g");
 }
 
 /** Reads INFO's `name:value` lines; section titles and anything else are skipped. */
