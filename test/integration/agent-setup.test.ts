@@ -138,6 +138,7 @@ longTest("a wait for a new server ends only when it has the cluster's data", asy
   await first.call(undefined, "SET", "key", "kept");
   await second.call(undefined, "ACL", "SETUSER", "default", "-replicaof", "-slaveof");
   await setup("--redis", `cache/${first.port}`, "--yes");
+  await host.duckctl("wait", "nodes", "cache", "--timeout", "1m");
   await setup("--redis", `cache/127.0.0.2:${second.port}`, "--yes");
   const wait = (timeout: string) =>
     host.run("duckctl", "-s", host.grpc, "wait", "nodes", "cache", "--for", "healthy", "--timeout", timeout);
@@ -148,7 +149,10 @@ longTest("a wait for a new server ends only when it has the cluster's data", asy
 
   const early = await wait("1s");
   assert.equal(early.code, 5);
-  assert.match(early.err, /127\.0\.0\.2:\d+ .*is not the cluster's primary/);
+  assert.match(early.err, /127\.0\.0\.2:\d+ is neither the cluster's primary nor a replica/);
+  await host.duckctl("nodes", "disable", "cache", `127.0.0.2:${second.port}`);
+  assert.equal((await wait("1s")).code, 5);
+  await host.duckctl("nodes", "enable", "cache", `127.0.0.2:${second.port}`);
 
   await second.call(PASSWORD, "ACL", "SETUSER", "default", "+@all");
   assert.equal((await wait("1m")).code, 0);

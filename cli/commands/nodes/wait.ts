@@ -42,13 +42,16 @@ export function defineWait(wait: DuckctlCommand, context: CommandContext): void 
           if (nodes.length === 0) return [`${scope.cluster} has no nodes`];
           const skipsIdle =
             scope.addr === "" && options.for === "in" && nodes.some(({ rotation }) => rotation === "in");
-          return nodes
-            .filter((node) => !meets(node, options.for))
+          const unmet = nodes
+            .filter(
+              (node) => stateName(node.state) !== options.for && checkedRotationOf(node) !== options.for,
+            )
             .filter(({ rotationRule }) => !skipsIdle || !IDLE_RULES.has(rotationRule))
             .map(
               (node) =>
-                `${node.cluster}/${node.addr} is ${stateName(node.state)} and ${rotationLabel(node.rotation)}${IDLE_RULES.has(node.rotationRule) ? ` (${isUnattached(node) ? node.rotationReason : node.rotationRule})` : ""}`,
+                `${node.cluster}/${node.addr} is ${stateName(node.state)} and ${rotationLabel(node.rotation)}${IDLE_RULES.has(node.rotationRule) ? ` (${node.rotationRule})` : ""}`,
             );
+          return unmet.length === 0 && options.for === "healthy" ? unattachedOf(session, call, nodes) : unmet;
         });
       },
     );
@@ -90,14 +93,18 @@ async function hasConfiguration({ control }: CliSession, call: CliSession["call"
   return (await control.getStatus({}, call)).configRevision > 0n;
 }
 
-function meets(node: Node, condition: NodeCondition): boolean {
-  if (condition === "healthy" && isUnattached(node)) return false;
-  return stateName(node.state) === condition || checkedRotationOf(node) === condition;
-}
-
-/** A new Redis server passes its checks before it is made a replica, while it has none of the cluster's data. */
-function isUnattached({ role, rotationRule, rotationReason }: Node): boolean {
-  return role === "" && rotationRule === "standby" && rotationReason !== "";
+/** A new or restarted Redis server can pass its checks before it is made a replica, without the cluster's data. */
+async function unattachedOf(
+  { control }: CliSession,
+  call: CliSession["call"],
+  nodes: readonly Node[],
+): Promise<readonly string[]> {
+  const { clusters } = await control.listClusters({}, call);
+  const cluster = clusters.find(({ name }) => name === nodes[0]?.cluster);
+  if (cluster?.failover !== "auto") return [];
+  return nodes
+    .filter(({ role, addr }) => role !== "replica" && addr !== cluster.primary)
+    .map(({ addr }) => `${cluster.name}/${addr} is neither the cluster's primary nor a replica`);
 }
 
 /** An unchecked node is not ready, even if the proxies use it. */
