@@ -216,6 +216,18 @@ describe("options that are ignored when unknown", () => {
     assert.ok(permanent.length > 0 && applied.length > 0);
     assert.deepEqual(unknown, []);
   });
+
+  test("an agent queues no work for Maglev's helper threads, which would keep its memory", () => {
+    const script = `for (const flag of process.argv.slice(1)) require("node:v8").setFlagsFromString(flag);
+      function hot(n) { return (n * 31) % 7; }
+      for (let n = 0; n < 5_000_000; n++) hot(n);`;
+    const args = ["--trace-opt", "-e", script, "--", ...V8_FLAGS.memory];
+
+    const trace = execFileSync(process.execPath, args, { encoding: "utf8" });
+
+    assert.match(trace, /compiling method/);
+    assert.doesNotMatch(trace, /compiling method .*JSFunction hot .*MAGLEV.*kConcurrent/);
+  });
 });
 
 /** Starts a streaming call whose handler consumes no message. `intercepted` and `handled` are the server's two views of it. */

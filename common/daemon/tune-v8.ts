@@ -42,6 +42,8 @@ export const V8_FLAGS: Readonly<Record<TuningGoal, readonly string[]>> = {
     "--no-allocation-site-pretenuring",
     // The larger compiler adds 5 MB of RSS, and makes an agent no faster.
     ...(HAS_MAGLEV ? ["--no-turbofan"] : []),
+    // Compile on the main thread. Each helper thread would keep the memory of its largest batch, 12 MB on a busy agent.
+    ...(HAS_MAGLEV ? ["--efficiency-mode"] : []),
   ],
 };
 
