@@ -225,7 +225,7 @@ describe("options that are ignored when unknown", () => {
 
     const trace = execFileSync(process.execPath, args, { encoding: "utf8" });
 
-    assert.match(trace, /compiling method/);
+    assert.match(trace, trace.includes("MAGLEV") ? /JSFunction hot .*MAGLEV.*kSynchronous/ : /TURBOFAN/);
     assert.doesNotMatch(trace, /compiling method .*JSFunction hot .*MAGLEV.*kConcurrent/);
   });
 });

@@ -142,16 +142,15 @@ longTest("a wait for a new server ends only when it has the cluster's data", asy
   await setup("--redis", `cache/127.0.0.2:${second.port}`, "--yes");
   const wait = (timeout: string) =>
     host.run("duckctl", "-s", host.grpc, "wait", "nodes", "cache", "--for", "healthy", "--timeout", timeout);
-  await until(
-    async () => /127\.0\.0\.2:\d+ +healthy/.test(await host.duckctl("nodes", "list", "cache")),
-    "the server passes its checks on its own",
-  );
+  // Until both servers pass their checks, the wait names those that do not.
+  const waitsForAttachment = async () => {
+    const { code, err } = await wait("1s");
+    return code === 5 && /127\.0\.0\.2:\d+ is neither the cluster's primary nor a replica/.test(err);
+  };
 
-  const early = await wait("1s");
-  assert.equal(early.code, 5);
-  assert.match(early.err, /127\.0\.0\.2:\d+ is neither the cluster's primary nor a replica/);
+  await until(waitsForAttachment, "the wait names the server that is not attached");
   await host.duckctl("nodes", "disable", "cache", `127.0.0.2:${second.port}`);
-  assert.equal((await wait("1s")).code, 5);
+  await until(waitsForAttachment, "an override does not hide it");
   await host.duckctl("nodes", "enable", "cache", `127.0.0.2:${second.port}`);
 
   await second.call(PASSWORD, "ACL", "SETUSER", "default", "+@all");

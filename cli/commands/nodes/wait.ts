@@ -93,7 +93,7 @@ async function hasConfiguration({ control }: CliSession, call: CliSession["call"
   return (await control.getStatus({}, call)).configRevision > 0n;
 }
 
-/** A new or restarted Redis server can pass its checks before it is made a replica, without the cluster's data. */
+/** A new or restarted Redis server can pass its checks before it is a replica and has the cluster's data. */
 async function unattachedOf(
   { control }: CliSession,
   call: CliSession["call"],
@@ -104,7 +104,10 @@ async function unattachedOf(
   if (cluster?.failover !== "auto") return [];
   return nodes
     .filter(({ role, addr }) => role !== "replica" && addr !== cluster.primary)
-    .map(({ addr }) => `${cluster.name}/${addr} is neither the cluster's primary nor a replica`);
+    .map(
+      ({ addr }) =>
+        `${cluster.name}/${addr} is neither the cluster's primary nor a replica (see duckctl status)`,
+    );
 }
 
 /** An unchecked node is not ready, even if the proxies use it. */
