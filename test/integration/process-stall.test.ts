@@ -131,20 +131,28 @@ test("a stall does not expire a webhook", async (t) => {
 test("a stall does not expire a child command", async (t) => {
   const clock = useVirtualTime(t);
   const signalled = t.mock.method(process, "kill");
+  let isReady = false;
   const command = runCommand({
-    file: "/bin/sleep",
-    args: ["600"],
+    file: "/bin/sh",
+    // It takes real time to exit, as any process does on a busy machine.
+    args: ["-c", "trap '/bin/sleep 0.2; exit' TERM; echo; while :; do /bin/sleep 1; done"],
     env: {},
     timeoutMs: 1_000,
     outputBytes: 100,
+    onOutput: () => (isReady = true),
   });
+  await until(() => isReady, "the command's start");
 
   clock.stall(HOUR_MS);
   await clock.advance(900);
   assert.equal(signalled.mock.callCount(), 0);
   await clock.advance(100);
+  assert.notEqual(signalled.mock.callCount(), 0);
 
-  assert.equal((await command).kind, "timedOut");
+  // The wait for its exit polls on the virtual clock.
+  let kind: string | null = null;
+  void command.then((outcome) => (kind = outcome.kind));
+  assert.equal(await until(() => clock.advance(20).then(() => kind), "the command's end"), "timedOut");
 });
 
 test("a stall does not expire a wait for the Raft log or a proposal to etcd", async () => {
