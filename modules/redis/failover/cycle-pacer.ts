@@ -4,6 +4,7 @@
  */
 import type { Clock } from "../../../common/async/clock.js";
 import { TokenBucket } from "../../../common/async/rate-limit.js";
+import type { RateLimit } from "../../../common/async/rate-limit.js";
 import { TIMING } from "../../../common/model/redis/failover-timing.js";
 
 /** Cycles per second. Each kind has its own budget, so clusters that work never delay those that do not. */
@@ -17,14 +18,22 @@ const REST_ENDS_PER_SECOND = { plain: 2, confirmed: 10 } as const;
 
 export type Urgency = keyof typeof RATES;
 
+export type Turn = {
+  /** Null until the cycle may start. Then the time that it had to wait, without any stall of this process. */
+  waitedMs: number | null;
+  readonly cancel: () => void;
+};
+
 export class CyclePacer {
-  readonly #clock: Clock;
-  readonly #budgets = { routine: new TokenBucket(RATES.routine), urgent: new TokenBucket(RATES.urgent) };
+  readonly #queues: Readonly<Record<Urgency, TurnQueue>>;
   /** How many rests end in each second, by its start. */
   readonly #restEnds = new Map<number, number>();
 
   constructor(clock: Clock) {
-    this.#clock = clock;
+    this.#queues = {
+      routine: new TurnQueue(clock, RATES.routine),
+      urgent: new TurnQueue(clock, RATES.urgent),
+    };
   }
 
   /** Reserves the end of a rest: the first whole second from `earliestMs` on that has room. The function releases it. */
@@ -43,9 +52,52 @@ export class CyclePacer {
     return { atMs, release };
   }
 
-  /** Reserves a cycle, and returns the monotonic time at which it may start. */
-  reserve(urgency: Urgency): number {
-    const nowMs = this.#clock.monotonicMs();
-    return nowMs + (this.#budgets[urgency].reserve(nowMs, Infinity) ?? 0);
+  /** Requests a cycle. `onTurn` is called only if it has to wait. */
+  request(urgency: Urgency, onTurn: () => void): Turn {
+    return this.#queues[urgency].join(onTurn);
+  }
+}
+
+/** Turns are not reserved in advance, because all that became due during a stall would start together and prolong it. */
+class TurnQueue {
+  readonly #clock: Clock;
+  readonly #budget: TokenBucket;
+  readonly #waiting = new Set<() => void>();
+  /** The sum of all pauses between turns, as they were planned. */
+  #pausedMs = 0;
+  #isPausing = false;
+
+  constructor(clock: Clock, limit: RateLimit) {
+    this.#clock = clock;
+    this.#budget = new TokenBucket(limit);
+  }
+
+  join(onTurn: () => void): Turn {
+    const joinedMs = this.#pausedMs;
+    const start = (): void => {
+      turn.waitedMs = this.#pausedMs - joinedMs;
+      onTurn();
+    };
+    const turn: Turn = { waitedMs: null, cancel: () => void this.#waiting.delete(start) };
+    if (this.#waiting.size === 0 && this.#budget.take(this.#clock.monotonicMs())) turn.waitedMs = 0;
+    else this.#waiting.add(start);
+    this.#pause();
+    return turn;
+  }
+
+  #pause(): void {
+    if (this.#isPausing || this.#waiting.size === 0) return;
+    const pauseMs = TIMING.secondMs / this.#budget.limit.perSecond;
+    this.#isPausing = true;
+    this.#clock.after(pauseMs, () => {
+      this.#isPausing = false;
+      this.#pausedMs += pauseMs;
+      for (const start of this.#waiting) {
+        if (!this.#budget.take(this.#clock.monotonicMs())) break;
+        this.#waiting.delete(start);
+        start();
+      }
+      this.#pause();
+    });
   }
 }

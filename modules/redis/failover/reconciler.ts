@@ -14,7 +14,7 @@ import { ClusterBackups } from "./datasets/cluster-backups.js";
 import type { ClusterBackupsOptions } from "./datasets/cluster-backups.js";
 import { Comparisons } from "./datasets/comparisons.js";
 import { strangerProblems } from "./reports/confirmed-text.js";
-import type { CyclePacer, Urgency } from "./cycle-pacer.js";
+import type { CyclePacer, Turn, Urgency } from "./cycle-pacer.js";
 import { LossReporter } from "./datasets/data-loss.js";
 import { Executor } from "./executor.js";
 import type { ExecutableAction, ExecutorOptions } from "./executor.js";
@@ -222,15 +222,17 @@ export class Reconciler {
 
   /** Waits for the cycle's turn among those of all clusters. Resolves to the wait that was due, without any stall. */
   async #awaitTurn(): Promise<number> {
-    const { clock, pacer } = this.#options;
-    const startedMs = clock.monotonicMs();
+    const request = (urgency: Urgency): Turn => this.#options.pacer.request(urgency, () => this.wake());
     let urgency = this.#urgency();
-    let atMs = pacer.reserve(urgency);
-    while (atMs - clock.monotonicMs() >= TIMING.spinMs && !this.#stopping.signal.aborted) {
-      await this.#sleep(Math.ceil(atMs - clock.monotonicMs()));
-      if (urgency === "routine" && (urgency = this.#urgency()) === "urgent") atMs = pacer.reserve(urgency);
+    let turn = request(urgency);
+    while (turn.waitedMs === null && !this.#stopping.signal.aborted) {
+      if (urgency === "routine" && (urgency = this.#urgency()) === "urgent") {
+        turn.cancel();
+        turn = request(urgency);
+      } else await this.#sleep(Infinity);
     }
-    return Math.max(0, atMs - startedMs);
+    turn.cancel();
+    return turn.waitedMs ?? 0;
   }
 
   /** A cycle is urgent if the cluster has lost its primary, or if a request or a confirmed action waits for it. */

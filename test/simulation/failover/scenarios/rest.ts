@@ -98,9 +98,16 @@ quickScenario(
   "a hung agent is noticed although each round of queries waits for those of 300 other clusters",
   async () => {
     const { world, servers } = await startResting();
-    const reserve = mock.method(CyclePacer.prototype, "reserve", () => world.clock.monotonicMs() + 3_000);
+    const request = mock.method(CyclePacer.prototype, "request", (_urgency, onTurn) => {
+      const start = () => {
+        turn.waitedMs = 3_000;
+        onTurn();
+      };
+      const turn = { waitedMs: null, cancel: world.clock.after(3_000, start) };
+      return turn;
+    });
     stallAgent(world, servers[0]);
-    await world.run(12_000).finally(() => reserve.mock.restore());
+    await world.run(12_000).finally(() => request.mock.restore());
 
     partition(world, servers[0].host);
     await world.run(15_000);
