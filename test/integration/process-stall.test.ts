@@ -134,8 +134,8 @@ test("a stall does not expire a child command", async (t) => {
   let isReady = false;
   const command = runCommand({
     file: "/bin/sh",
-    // It takes real time to exit, as any process does on a busy machine.
-    args: ["-c", "trap '/bin/sleep 0.2; exit' TERM; echo; while :; do /bin/sleep 1; done"],
+    // The command takes real time to exit, as any process does on a busy machine.
+    args: ["-c", "trap '/bin/sleep 0.2; exit' TERM; /bin/sleep 600 & echo; wait"],
     env: {},
     timeoutMs: 1_000,
     outputBytes: 100,
@@ -149,7 +149,7 @@ test("a stall does not expire a child command", async (t) => {
   await clock.advance(100);
   assert.notEqual(signalled.mock.callCount(), 0);
 
-  // The wait for its exit polls on the virtual clock.
+  // The wait for the command's exit polls on the virtual clock.
   let kind: string | null = null;
   void command.then((outcome) => (kind = outcome.kind));
   assert.equal(await until(() => clock.advance(20).then(() => kind), "the command's end"), "timedOut");

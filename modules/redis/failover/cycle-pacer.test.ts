@@ -35,6 +35,10 @@ test("every cluster gets its turn in order, also from a leader that is always la
   }
 
   assert.equal(started(), 300);
+  // Otherwise the gaps between a server's probes would count against it.
+  const punctual = crowd();
+  await punctual.clock.advance(10_000);
+  assert.equal(turns.at(-1).waitedMs, punctual.turns.at(-1).waitedMs);
 });
 
 test("a turn's wait includes the queue, but no stall", async () => {

@@ -25,14 +25,14 @@ export type Turn = {
 };
 
 export class CyclePacer {
-  readonly #queues: Readonly<Record<Urgency, TurnQueue>>;
+  readonly #queues: Readonly<Record<Urgency, CycleQueue>>;
   /** How many rests end in each second, by its start. */
   readonly #restEnds = new Map<number, number>();
 
   constructor(clock: Clock) {
     this.#queues = {
-      routine: new TurnQueue(clock, RATES.routine),
-      urgent: new TurnQueue(clock, RATES.urgent),
+      routine: new CycleQueue(clock, RATES.routine),
+      urgent: new CycleQueue(clock, RATES.urgent),
     };
   }
 
@@ -58,24 +58,29 @@ export class CyclePacer {
   }
 }
 
-/** Turns are not reserved in advance, because all that became due during a stall would start together and prolong it. */
-class TurnQueue {
+/**
+ * Starts waiting cycles in order. Start times are not reserved, because all cycles that became due during a stall would
+ * start together and prolong it.
+ */
+class CycleQueue {
   readonly #clock: Clock;
   readonly #budget: TokenBucket;
   readonly #waiting = new Set<() => void>();
-  /** The sum of all pauses between turns, as they were planned. */
-  #pausedMs = 0;
+  readonly #pauseMs: number;
+  /** How many cycles have started after a wait. */
+  #started = 0;
   #isPausing = false;
 
   constructor(clock: Clock, limit: RateLimit) {
     this.#clock = clock;
     this.#budget = new TokenBucket(limit);
+    this.#pauseMs = TIMING.secondMs / limit.perSecond;
   }
 
   join(onTurn: () => void): Turn {
-    const joinedMs = this.#pausedMs;
+    const startedBefore = this.#started;
     const start = (): void => {
-      turn.waitedMs = this.#pausedMs - joinedMs;
+      turn.waitedMs = (++this.#started - startedBefore) * this.#pauseMs;
       onTurn();
     };
     const turn: Turn = { waitedMs: null, cancel: () => void this.#waiting.delete(start) };
@@ -87,11 +92,9 @@ class TurnQueue {
 
   #pause(): void {
     if (this.#isPausing || this.#waiting.size === 0) return;
-    const pauseMs = TIMING.secondMs / this.#budget.limit.perSecond;
     this.#isPausing = true;
-    this.#clock.after(pauseMs, () => {
+    this.#clock.after(this.#pauseMs, () => {
       this.#isPausing = false;
-      this.#pausedMs += pauseMs;
       for (const start of this.#waiting) {
         if (!this.#budget.take(this.#clock.monotonicMs())) break;
         this.#waiting.delete(start);
