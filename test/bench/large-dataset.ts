@@ -6,11 +6,12 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 
+import { tryOr } from "../../common/errors.js";
 import { backupProcessesOf, peakMebibytesOf } from "../support/backup-processes.js";
 import { startManagedRedis } from "../support/managed-redis.js";
 import { until } from "../support/until.js";
 import { readOptions, rounded, textTable } from "./support/figures.js";
-import { loadAverage } from "./support/process-usage.js";
+import { loadAverage, usageOf } from "./support/process-usage.js";
 
 type Cluster = Awaited<ReturnType<typeof startManagedRedis>>;
 
@@ -53,6 +54,11 @@ async function measure({ primary: former, replica: next, pids, succeed }: Cluste
   const { agent, coordinator } = pids();
   const before = { agent: peakMebibytesOf(agent), leader: peakMebibytesOf(coordinator) };
   const keys = await former.keys();
+  // The kernel records no peak of private memory.
+  const privatePeaks = { leader: 0, agent: 0, backup: 0 };
+  const samplePrivate = (name: keyof typeof privatePeaks, pid: number): void => {
+    privatePeaks[name] = Math.max(privatePeaks[name], tryOr(() => usageOf(pid).privateMb, 0) || 0);
+  };
   const killedMs = performance.now();
   await former.kill("SIGKILL");
   await until(() => next.isWritable(), "the replica is promoted");
@@ -62,7 +68,10 @@ async function measure({ primary: former, replica: next, pids, succeed }: Cluste
   let [writes, refused, backupPeak] = [0, 0, 0];
   const backupSeenMs: number[] = [];
   const sampler = setInterval(() => {
+    samplePrivate("leader", coordinator);
+    samplePrivate("agent", agent);
     for (const pid of backupProcessesOf(agent)) {
+      samplePrivate("backup", pid);
       backupPeak = Math.max(backupPeak, peakMebibytesOf(pid));
       backupSeenMs.push(performance.now());
     }
@@ -95,6 +104,9 @@ async function measure({ primary: former, replica: next, pids, succeed }: Cluste
     "agent peak before, MiB": before.agent,
     "agent peak, MiB": peakMebibytesOf(agent),
     "backup process peak, MiB": backupPeak,
+    "leader private, MiB": rounded(privatePeaks.leader, 0),
+    "agent private, MiB": rounded(privatePeaks.agent, 0),
+    "backup process private, MiB": rounded(privatePeaks.backup, 0),
     "load average": loadAverage(),
   };
 }
