@@ -36,6 +36,8 @@ const FLAP_EVERY_MS = 700;
 /** Jumps must be infrequent: requests in flight time out, and a process that just stalled suspends its verdicts. */
 const JUMP_EVERY_MS = 10_000;
 const RECONNECT_EVERY_MS = 2_000;
+/** Descriptors are counted after this pause, because up to ten connections of the last round are still open before it. */
+const LINGER_MS = 15_000;
 const TENTHS = 10;
 
 /** One part of the load. `run` is repeated, and never overlaps itself. */
@@ -90,7 +92,12 @@ async function run(): Promise<number> {
     await Promise.all(Object.entries(activities).map(([name, activity]) => repeat(name, activity, endMs)));
     // Without objects in flight, the samples are comparable.
     await churn.removeAll();
-    seen.push(await churn.callWithRetry((control) => measureFootprint(tier, clock, control)));
+    const sample = (): Promise<Footprint> =>
+      churn.callWithRetry((control) => measureFootprint(tier, clock, control));
+    const loaded = await sample();
+    await sleep(LINGER_MS);
+    const descriptors = Object.entries(await sample()).filter(([name]) => name.endsWith("descriptors"));
+    seen.push({ ...loaded, ...Object.fromEntries(descriptors) });
     counts.push({ ...successes });
     process.stderr.write(`${tenth} of ${TENTHS}: ${JSON.stringify({ ...successes, ...seen.at(-1) })}\n`);
   }
