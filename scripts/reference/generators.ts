@@ -1,0 +1,5 @@
+/** Returns the Markdown of one generated part. */
+export type Generator = () => string;
+
+/** The generated parts of the pages in docs/reference/, by the name in their `<!-- generated: NAME -->` line. */
+export const GENERATORS: Readonly<Record<string, Generator>> = {};

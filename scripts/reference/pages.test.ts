@@ -1,0 +1,10 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { stalePages } from "./pages.js";
+
+test("the generated parts of the reference match the code", () => {
+  const paths = stalePages().map(({ path }) => path);
+
+  assert.deepEqual(paths, [], `Run "npm run reference" to update ${paths.join(", ")}`);
+});
