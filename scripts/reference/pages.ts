@@ -3,19 +3,18 @@ import { fileURLToPath } from "node:url";
 
 import { GENERATORS } from "./generators.js";
 
-const FOLDER = fileURLToPath(new URL("../../docs/reference/", import.meta.url));
 const PART = /^<!-- generated: (.+) -->\n[^]*?^<!-- end generated -->$/gm;
 
 export type StalePage = { readonly path: string; readonly freshText: string };
 
 /**
- * Returns the reference pages whose generated parts differ from what the code gives.
+ * Returns the pages in `folder` whose generated parts differ from what the code gives.
  * Throws if a part has no generator, or a generator has no part.
  */
-export function stalePages(): readonly StalePage[] {
+export function stalePages(folder: URL): readonly StalePage[] {
   const unused = new Set(Object.keys(GENERATORS));
-  const stale = readdirSync(FOLDER).flatMap((file) => {
-    const path = FOLDER + file;
+  const stale = readdirSync(folder).flatMap((file) => {
+    const path = fileURLToPath(new URL(file, folder));
     const text = readFileSync(path, "utf8");
     const freshText = text.replaceAll(PART, (_, name: string) => {
       const generate = GENERATORS[name];

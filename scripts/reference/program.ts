@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 
 import { stalePages } from "./pages.js";
 
-for (const { path, freshText } of stalePages()) {
+for (const { path, freshText } of stalePages(new URL("../../docs/reference/", import.meta.url))) {
   writeFileSync(path, freshText);
   process.stdout.write(`Wrote ${path}\n`);
 }
