@@ -1,6 +1,6 @@
 import type { NodeRef } from "../../../common/model/node.js";
 import type { LeaseResponse } from "../../../common/model/redis/lease.js";
-import { must } from "../raft/violation.js";
+import { must } from "../../support/violation.js";
 import type { SimulatedAgent } from "./agent.js";
 import type { SimulatedProcess } from "./process.js";
 import type { SimulatedRedis } from "./redis.js";

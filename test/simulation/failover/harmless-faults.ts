@@ -1,5 +1,5 @@
 /** Faults that clients of the primary must not notice with a `down_after` of 5 s or more, except as a delay. */
-import { must } from "../raft/violation.js";
+import { must } from "../../support/violation.js";
 import type { SimulatedCoordinator } from "./coordinator.js";
 import {
   partition,

@@ -3,7 +3,7 @@ import type { FailoverPolicy } from "../../../common/config/schema/modules/failo
 import type { LeaseResponse } from "../../../common/model/redis/lease.js";
 import { primaryRecord } from "../../../coordinator/state/failover/primary.js";
 import { failoverInProgress } from "../../../coordinator/state/failover/failovers.js";
-import { must } from "../raft/violation.js";
+import { must } from "../../support/violation.js";
 import { Exemptions } from "./exemptions.js";
 import { FencingRules } from "./fencing-rules.js";
 import type { SimulatedInstallation } from "./installation.js";

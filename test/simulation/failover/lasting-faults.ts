@@ -1,5 +1,5 @@
 /** Single faults that do not end. Automatic failover must replace a primary that has one, within a bound. */
-import { must } from "../raft/violation.js";
+import { must } from "../../support/violation.js";
 import { killPod, partition, powerOff, raiseFirewall, stallRedis, together } from "./host-faults.js";
 import type { EndFault } from "./host-faults.js";
 import type { SimulatedRedis } from "./redis.js";

@@ -1,6 +1,6 @@
 import type { FailoverPolicy } from "../../../common/config/schema/modules/failover-policy.js";
 import type { FailoverRecord } from "../../../coordinator/state/failover/model.js";
-import { must } from "../raft/violation.js";
+import { must } from "../../support/violation.js";
 import type { Exemptions } from "./exemptions.js";
 import type { RedisWrite } from "./redis-disk.js";
 import type { SimulatedRedis } from "./redis.js";

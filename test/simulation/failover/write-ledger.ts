@@ -1,4 +1,4 @@
-import { must } from "../raft/violation.js";
+import { must } from "../../support/violation.js";
 import type { Exemptions } from "./exemptions.js";
 import type { RedisWrite } from "./redis-disk.js";
 import { WRITE_BYTES } from "./redis-replication.js";

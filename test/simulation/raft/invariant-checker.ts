@@ -3,8 +3,8 @@ import type { RaftEntry, Position } from "../../../coordinator/log/raft/entry.js
 import type { Membership } from "../../../coordinator/log/raft/membership/membership.js";
 import type { RaftMessage } from "../../../coordinator/log/raft/message.js";
 import type { RaftRole, RaftWrite } from "../../../coordinator/log/raft/ready.js";
-import type { MemberDisk } from "./disk.js";
-import { must } from "./violation.js";
+import type { MemberDisk } from "../../support/raft/disk.js";
+import { must } from "../../support/violation.js";
 
 /** The observable state of a running Raft core. */
 export interface CoreView {

@@ -1,3 +1,4 @@
+import { InvariantViolation } from "../../../coordinator/log/raft/invariant.js";
 import type { Random } from "../../../common/async/random.js";
 import { seededRandom } from "../../support/seeded-random.js";
 import { checkLinearizability } from "../../support/linearizability/checker.js";
@@ -5,7 +6,7 @@ import { formatHistory } from "../../support/linearizability/history.js";
 import { burst, FAULT_NAMES, linksBetween, pickRandom, injectFaultsUntil } from "./faults.js";
 import type { RaftFaultName } from "./faults.js";
 import { SimulatedRaftGroup } from "./tier.js";
-import { must, Violation } from "./violation.js";
+import { must, Violation } from "../../support/violation.js";
 
 export type RaftSimulationMode = "safety" | "liveness";
 
@@ -25,7 +26,8 @@ export class RaftSimulationFailure extends Error {
   readonly rule: string;
 
   constructor(mode: RaftSimulationMode, seed: number, cause: unknown, tier: SimulatedRaftGroup) {
-    const rule = cause instanceof Violation ? cause.rule : "no error";
+    const otherRule = cause instanceof InvariantViolation ? "the core's own invariants" : "no error";
+    const rule = cause instanceof Violation ? cause.rule : otherRule;
     const text = cause instanceof Error ? cause.message : String(cause);
     super(
       `${text}\nseed ${seed}, after ${tier.timeline.nowMs.toFixed(1)} ms\n` +

@@ -13,7 +13,7 @@ import { bootstrapDisk, SimulatedRaftMember } from "./member.js";
 import { RaftNetwork } from "./network.js";
 import { RaftInvariantChecker } from "./invariant-checker.js";
 import { Trace } from "./trace.js";
-import { Violation } from "./violation.js";
+import { Violation } from "../../support/violation.js";
 
 export type SimulatedRaftGroupOptions = {
   readonly seed: number;

@@ -15,7 +15,7 @@ import { clusterOf, triggerOf } from "../../support/cluster-config.js";
 import { FailoverNetwork } from "../failover/network.js";
 import { TierModel } from "../failover/tier-model.js";
 import type { MemberModel } from "../failover/tier-model.js";
-import { must } from "../raft/violation.js";
+import { must } from "../../support/violation.js";
 import { Trace } from "../raft/trace.js";
 import { ALLOWED_COMMAND, SimulatedFleet } from "./fleet.js";
 import { SimulatedHost } from "./host.js";

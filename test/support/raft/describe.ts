@@ -1,27 +1,28 @@
 /** Formats Raft members, messages and events for the output of scripts (see script.ts). */
+import type { RaftCore } from "../../../coordinator/log/raft/core.js";
 import type { RaftEntry } from "../../../coordinator/log/raft/entry.js";
 import { decodeMembership } from "../../../coordinator/log/raft/membership/membership.js";
 import type { Membership } from "../../../coordinator/log/raft/membership/membership.js";
 import type { RaftMessage, RequestId } from "../../../coordinator/log/raft/message.js";
 import type { ForwardResult } from "../../../coordinator/log/raft/ready.js";
-import type { CoreEvent, SteppedMember } from "./member.js";
+import type { CoreEvent, SteppedMember } from "./stepped-member.js";
 
 const TEXT = new TextDecoder();
 
 /** One line with a member's role and log. Entries are written as index/term. */
 export function describeMember(member: SteppedMember): string {
-  if (member.isDown) return `${member.id}: down`;
+  if (member.core === null) return `${member.id}: down`;
   const { role, term, vote, leaderId, commit, persisted, last } = member.core.status();
   const parts = [`${role}, term ${term}`];
   if (vote !== null) parts.push(`voted ${vote}`);
   if (role === "follower") parts.push(leaderId === null ? "no leader" : `follows ${leaderId}`);
-  parts.push(`log ${describeLog(member)}`, `commit ${commit}`);
+  parts.push(`log ${describeLog(member.core)}`, `commit ${commit}`);
   if (persisted < last.index) parts.push(`on disk ${persisted}`);
   return `${member.id}: ${parts.join(", ")}`;
 }
 
 /** Groups consecutive entries of one term: `1-3/1 4/2`. The last compacted position comes first, in brackets. */
-function describeLog({ core }: SteppedMember): string {
+function describeLog(core: RaftCore): string {
   const parts: string[] = [];
   const { base, lastPosition } = core;
   if (base.index > 0) parts.push(`[${base.index}/${base.term}]`);

@@ -3,7 +3,7 @@ import type { RaftConfig } from "../../../coordinator/log/raft/config.js";
 import type { RaftCore } from "../../../coordinator/log/raft/core.js";
 import type { Membership } from "../../../coordinator/log/raft/membership/membership.js";
 import type { RaftMessage } from "../../../coordinator/log/raft/message.js";
-import { SteppedMember } from "./member.js";
+import { SteppedMember } from "./stepped-member.js";
 
 export type SteppedTierOptions = {
   readonly voters: readonly string[];
@@ -68,14 +68,15 @@ export class SteppedTier {
   }
 
   core(id: string): RaftCore {
-    return this.member(id).core;
+    const { core } = this.member(id);
+    assert(core !== null, `"${id}" is down`);
+    return core;
   }
 
   /** Calls a member's core, then processes its `Ready` output. */
   at<Result>(id: string, call: (core: RaftCore) => Result): Result {
-    const member = this.member(id);
-    const result = call(member.core);
-    member.run();
+    const result = call(this.core(id));
+    this.member(id).run();
     return result;
   }
 
@@ -116,7 +117,7 @@ export class SteppedTier {
     const hasArrived =
       !this.#partitions.has(`${message.from} ${message.to}`) &&
       this.#members.get(message.to)?.isDown === false;
-    if (hasArrived) this.at(message.to, (core) => core.step(message));
+    if (hasArrived) this.member(message.to).receive(message);
     this.#reportDelivery(message, hasArrived);
     return hasArrived;
   }

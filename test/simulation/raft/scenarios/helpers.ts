@@ -26,7 +26,7 @@ export function discardEvents(tier: SteppedTier): void {
 }
 
 export function leaderIds(tier: SteppedTier): readonly string[] {
-  return tier.members.filter(({ isDown, core }) => !isDown && core.role === "leader").map(({ id }) => id);
+  return tier.members.filter(({ core }) => core?.role === "leader").map(({ id }) => id);
 }
 
 export function messageKinds(messages: readonly RaftMessage[]): readonly string[] {

@@ -31,7 +31,7 @@ test("logcabin-44: an entry of an earlier term is not committed by counting (fig
     tier.drop(
       (message) =>
         message.kind === "append" &&
-        tier.core(message.to).termAt(2) === 2 &&
+        tier.member(message.to).core?.termAt(2) === 2 &&
         message.entries.some(({ index }) => index > 2),
     );
     tier.deliver();
