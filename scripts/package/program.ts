@@ -35,6 +35,7 @@ const DOCUMENTATION = [
   "examples",
   "deploy",
   "test/bench/README.md",
+  "test/chaos/README.md",
   "LICENSE",
 ];
 
