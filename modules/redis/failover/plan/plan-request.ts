@@ -133,6 +133,7 @@ function planSwitchOverFrom(
     server.agent?.isStopping !== true;
   // A switchover waits for the replica to catch up, so small differences in offset do not matter.
   const suitable = rankCandidates(view, isSuitable).map(({ server }) => server);
+  // A server that has just run `pre-stop` is about to exit, so it is the last choice.
   const isStopping = ({ addr, attempts }: LiveServer): number =>
     Number(
       alsoStopping.includes(addr) || view.nowMs - (attempts.stopAnnouncedMs ?? -Infinity) < TIMING.refreshMs,
