@@ -213,7 +213,7 @@ longTest("the client refuses each kind of invalid coordinator certificate", asyn
       await tier.issue("member", "c1", { hosts: ["c1.example", "10.9.8.7"] }),
       "member",
       /the certificate of member "c1" is valid for c1\.example, 10\.9\.8\.7, not for 127\.0\.0\.1$/,
-      /duckctl tls issue member c1 --host 127\.0\.0\.1 --replace/,
+      /duckctl tls issue member c1 --host c1\.example 10\.9\.8\.7 127\.0\.0\.1 --replace/,
     ],
     [
       await tier.issue("member", "c1", { wallMs: Date.now() - 10 * DAY_MS }),

@@ -139,7 +139,7 @@ export class AgentPublisher {
     const unverified = this.#plan.unverifiedNodesOf(id);
     if (unverified.length > 0) {
       const message = `Agent "${id}" claims to be on the host of ${quoteList(unverified)}, but neither its source address nor its certificate confirms that`;
-      const hint = `duckctl tls issue agent ${id} --host ADDRESS --replace, where ADDRESS is the address of these nodes`;
+      const hint = `duckctl tls issue agent ${id} --host HOST... --replace, with the certificate's present hosts and the address of these nodes`;
       this.#warnings.warn(message, "agent.place_not_shown", { agent: id, message, hint });
     }
     return agent.nextAssignment(this.#plan.assignmentOf(id), this.#options.replica.state.index);

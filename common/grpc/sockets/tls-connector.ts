@@ -5,6 +5,7 @@ import type { ConnectionOptions, PeerCertificate, TLSSocket } from "node:tls";
 import { ClusterduckError } from "../../errors.js";
 import { memoizeByObject } from "../../memoize.js";
 import type { Address } from "../../model/address.js";
+import { shellArg } from "../../text/shell-quote.js";
 import { parsePeerCertificate } from "../../tls/certificate.js";
 import { describeHolders, describeIdentity } from "../../tls/identity.js";
 import { tlsContextOptions, tlsFileLabel } from "../../tls/material.js";
@@ -130,11 +131,13 @@ function checkServer(
       "Correct the coordinator's address (duckctl coordinators list), or give each coordinator its own certificate",
     );
   if (checkServerIdentity(host, given) === undefined) return undefined;
+  // --host replaces the certificate's hosts, which other clients may use.
+  const allHosts = [...hosts, host].map((each) => shellArg(each)).join(" ");
   return untrusted(
     `the certificate of ${serverName} is valid for ${hosts.join(", ") || "no host"}, not for ${host}`,
     names.length > 1
       ? `Connect with one of these names, or add ${host} to the shared certificate`
-      : `Connect with one of these names, or issue a new certificate: duckctl tls issue member ${identity.name} --host ${host} --replace`,
+      : `Connect with one of these names, or issue a new certificate: duckctl tls issue member ${identity.name} --host ${allHosts} --replace`,
   );
 }
 
