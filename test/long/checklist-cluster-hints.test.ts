@@ -140,7 +140,7 @@ void describe("checklist hints", { concurrency: 6 }, () => {
     await succeed(tier, "nodes", "add", "cache", replica.addr);
     await succeed(tier, "nodes", "remove", "cache", former.addr);
 
-    await tier.follow(/has not saved which replicas are promotable/, (hint) => {
+    await tier.follow(/has not saved which replicas it watches/, (hint) => {
       assert.match(hint, /state_dir is writable/);
       return rm(file, { recursive: true });
     });

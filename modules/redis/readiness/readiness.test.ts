@@ -77,7 +77,7 @@ test("a primary whose agent cannot save its lease terms is reported", async () =
   world.survivesLostHost = false;
   await clock.advance(8_000);
 
-  assert.match(problems().join(), /has not saved which replicas are promotable/);
+  assert.match(problems().join(), /has not saved which replicas it watches/);
 });
 
 test("an agent that has disconnected is reported as lost before its loss is committed", async () => {

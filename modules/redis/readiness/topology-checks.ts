@@ -100,7 +100,7 @@ function checkFencing(
 ): CheckFinding | [] {
   if (fencing === "agent" && addr === primary && wouldPromote !== null && survivesLostHost === false)
     return warning(
-      `The agent of the primary ${AFFECTED} has not saved which replicas are promotable. If its host becomes unreachable, there is no automatic failover`,
+      `The agent of the primary ${AFFECTED} has not saved which replicas it watches. If its host becomes unreachable, there is no automatic failover`,
       "If this lasts, check that the replicas are connected, and that the agent's state_dir is writable and has free space",
     );
   if (fencing === "agent") return [];

@@ -122,5 +122,7 @@ export function takeoverObjection(
   // An external primary has no agent that could confirm its terms.
   if (terms === undefined || record.to === externalPrimary) return null;
   if (terms.watched[addr] === undefined) return "is out of service, or has replica-priority 0";
-  return terms.promotable.includes(addr) ? null : "is not promotable until the primary's agent confirms it";
+  return terms.promotable.includes(addr)
+    ? null
+    : "is not a watched replica until the primary's agent confirms it";
 }

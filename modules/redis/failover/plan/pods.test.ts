@@ -182,5 +182,5 @@ test("the leader objects to a replica until its current process is promotable", 
   assert.equal(objection({}, "run", "a:1"), "");
   assert.match(objection({}, "restarted"), /not caught up/);
   assert.match(objection({ watched: {} }), /out of service/);
-  assert.match(objection({ promotable: [] }), /not promotable/);
+  assert.match(objection({ promotable: [] }), /not a watched replica/);
 });

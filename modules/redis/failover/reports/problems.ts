@@ -167,7 +167,7 @@ export function unfencedWriter(
 
 export function unwatchedTarget(view: ClusterView, addr: string, next: string): FailoverProblem {
   return {
-    message: `${addr} may still accept writes, and its agent would not notice a promotion of ${next}, which was not promotable when ${addr} was last seen`,
+    message: `${addr} may still accept writes, and its agent would not notice a promotion of ${next}, which was not a watched replica when ${addr} was last seen`,
     hint: forceHint(view, addr, next),
   };
 }
