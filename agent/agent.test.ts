@@ -7,7 +7,7 @@ import { ConnectResponseSchema } from "../proto/gen/clusterduck/v1/agent_pb.js";
 import { startAgent } from "../test/support/fleet-harness.js";
 import { until } from "../test/support/until.js";
 import { StateStore } from "./state-store.js";
-import type { StoredServices } from "./stored-types.js";
+import type { StoredServices } from "./state-store.js";
 
 test("a stopping agent waits until a slow disk has saved the latest services", async (t) => {
   const clock = new VirtualClock();

@@ -1,15 +1,14 @@
 import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
-import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { AgentConfig } from "../common/config/schema/agent.js";
 import { nodeKey } from "../common/model/node.js";
 import { updateTimeoutOf } from "../common/config/proxies/update-timeout.js";
 import { networkIdentity } from "../common/net/host-identity.js";
-import type { HelloSchema } from "../proto/gen/clusterduck/v1/agent_pb.js";
 import type { AddressHistory } from "./address-history.js";
 import type { ProxyState } from "./proxies/bundle-dispatcher.js";
 import { buildDeclaration } from "./sources/declaration.js";
 import type { NodeDeclaration } from "./sources/declaration.js";
+import type { HelloFields } from "./stream/stream-session.js";
 
 /** Identifies the agent. Constant for the lifetime of the process. */
 export type AgentIdentity = {
@@ -25,9 +24,6 @@ export function agentIdentity(config: AgentConfig, version: string): AgentIdenti
   const host = hostname();
   return { id: config.id, bootId: randomUUID(), host, networkIdentity: networkIdentity(), version };
 }
-
-/** The part of the hello message that is the same for all coordinators. Each stream adds its own fields. */
-export type HelloFields = MessageInitShape<typeof HelloSchema>;
 
 /** @param clusterId The installation ID. Empty until a coordinator has welcomed the agent. */
 export function buildHello(

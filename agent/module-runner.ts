@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { ModuleSet } from "../common/daemon/module-set.js";
 import type { AgentCore, AgentHooks, AgentModule } from "./module.js";
-import type { AgentInbound } from "./stream/stream-hooks.js";
-import type { StreamSession } from "./stream/stream-session.js";
+import type { AgentInbound, StreamSession } from "./stream/stream-session.js";
 import type { SourceConfig } from "../common/config/schema/sources.js";
 import type { NodeListing, SourceContext } from "./sources/source.js";
 import { untilAborted } from "../common/async/any-signal.js";

@@ -4,17 +4,25 @@ import type { Random } from "../common/async/random.js";
 import type { AgentConfig } from "../common/config/schema/agent.js";
 import type { LazyModule } from "../common/daemon/module-set.js";
 import type { Logger } from "../common/logging/logger.js";
-import type { AgentIdentity, HelloFields } from "./identity.js";
-import type { AgentModuleCommands } from "./module-commands.js";
+import type { AgentIdentity } from "./identity.js";
+import type {
+  HelloFields,
+  AgentHeartbeatFields,
+  AgentInbound,
+  AgentStreamHooks,
+  StreamSession,
+} from "./stream/stream-session.js";
 import type { StateSaver } from "./state-saver.js";
 import type { AgentState, StateStore } from "./state-store.js";
 import type { CoordinatorStreams } from "./stream/coordinators.js";
-import type { AgentHeartbeatFields, AgentInbound, AgentStreamHooks } from "./stream/stream-hooks.js";
-import type { StreamSession } from "./stream/stream-session.js";
-import type { Schedule, ScheduledNode } from "./checks/schedule.js";
+import type { Schedule } from "./checks/schedule.js";
+import type { ScheduledNode } from "../common/model/assignment.js";
 import type { SourceConfig } from "../common/config/schema/sources.js";
+import type { Closers } from "../common/async/closers.js";
+import type { DaemonCommands, DaemonIo } from "../common/daemon/command-line.js";
 import type { NodeListing, SourceContext } from "./sources/source.js";
-import type { AgentRoute } from "./status.js";
+import type { AgentRoute, AgentStatus } from "./status.js";
+import type { GetHostSetupResponse } from "../proto/gen/clusterduck/v1/agent_pb.js";
 
 /** The always loaded part of a module. Once a module is needed, it runs until the agent stops. */
 export type AgentModule = LazyModule<AgentCore, AgentHooks> & {
@@ -80,3 +88,74 @@ export type AgentHooks = {
   /** Called when the host's addresses have changed. Returns those whose change needs no new hello. */
   readonly transientAddresses?: () => readonly string[];
 };
+
+/** A module's part of the command line. It runs outside the agent's process, and imports its code on demand. */
+export type AgentModuleCommands = {
+  /** Adds subcommands. */
+  readonly add?: (context: DaemonCommands) => void;
+  readonly describeStatus?: (status: AgentStatus) => Promise<AgentStatusText>;
+  readonly setup?: AgentSetupOption;
+  /** A step of `duck-agent pre-remove`. */
+  readonly prepareRemoval?: (context: AgentRemovalContext) => Promise<AgentRemoval>;
+};
+
+export type AgentStatusText = {
+  /** Lines for the block at the top. */
+  readonly summary?: readonly string[];
+  /** Lines after the core's tables. */
+  readonly details?: readonly string[];
+  readonly isDegraded?: boolean;
+};
+
+/** An option of `duck-agent setup` that adds a local server to a cluster. */
+export type AgentSetupOption = {
+  readonly flags: string;
+  readonly description: string;
+  /** The short form of `flags`, for error messages. */
+  readonly usage: string;
+  readonly parse: (text: string, before: unknown) => AgentServerSetup;
+};
+
+export type AgentServerSetup = {
+  readonly cluster: string;
+  readonly ip: string | undefined;
+  readonly port: number;
+  readonly plan: (context: AgentSetupContext) => Promise<readonly HostChange[]>;
+};
+
+export type AgentSetupContext = {
+  /** The agent's configuration file. */
+  readonly file: string;
+  readonly host: string;
+  /** The server is not in `agent.nodes` yet. */
+  readonly isNew: boolean;
+  readonly setup: GetHostSetupResponse;
+  readonly io: DaemonIo;
+  /** Run after the changes have been applied or declined. */
+  readonly closers: Closers;
+};
+
+/** Reverts a step, also one that was applied only in part. */
+export type UndoHostChange = () => Promise<void>;
+
+/** One step of `duck-agent setup`. It is planned without changing anything, and shown before it is applied. */
+export type HostChange = {
+  /** What the step changes, for the operator. The first line names the file or server. */
+  readonly lines: readonly string[];
+  readonly apply: (context: {
+    /** Call it before the first change that needs reverting. */
+    readonly onFailure: (undo: UndoHostChange) => void;
+    /** Aborts when the operator interrupts the command. */
+    readonly signal: AbortSignal;
+    readonly say: (text: string) => void;
+  }) => Promise<void>;
+};
+
+export type AgentRemovalContext = {
+  readonly stateDir: string;
+  readonly assigned: readonly ScheduledNode[];
+  readonly io: DaemonIo;
+};
+
+/** `remains` describes what stays on this host, one line each. */
+export type AgentRemoval = { readonly remains: readonly string[]; readonly isSafe: boolean };

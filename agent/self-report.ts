@@ -2,7 +2,7 @@ import { nodeKey } from "../common/model/node.js";
 import type { Schedule } from "./checks/schedule.js";
 import type { AgentDeps } from "./dependencies.js";
 import { buildHello } from "./identity.js";
-import type { HelloFields } from "./identity.js";
+import type { HelloFields } from "./stream/stream-session.js";
 import type { AgentCore } from "./module.js";
 import type { AgentModuleRunner } from "./module-runner.js";
 import type { LocalProxies } from "./proxies/local-proxies.js";

@@ -3,8 +3,7 @@ import { test } from "node:test";
 import { createLogger } from "../common/logging/logger.js";
 import { VirtualClock } from "../test/support/virtual-clock.js";
 import { StateSaver } from "./state-saver.js";
-import type { AgentState } from "./state-store.js";
-import type { StoredServices } from "./stored-types.js";
+import type { AgentState, StoredServices } from "./state-store.js";
 
 const WRITE_MS = 100;
 

@@ -2,7 +2,7 @@ import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import writeFileAtomic from "write-file-atomic";
 import * as z from "zod";
-import type { ScheduledNode } from "./checks/schedule.js";
+import type { ScheduledNode } from "../common/model/assignment.js";
 import { serialQueue } from "../common/async/serial-queue.js";
 import { AGENT_STATE_FILE } from "../common/config/files/state-dir.js";
 import { ClusterduckError } from "../common/errors.js";
@@ -11,9 +11,13 @@ import { CONFIG_DEFAULTS } from "../common/config/defaults.js";
 import type { CheckType } from "../common/config/checks/index.js";
 import type { ClusterType } from "../common/config/schema/cluster.js";
 import { FENCE_CAUSES, FENCE_OUTCOMES } from "../common/model/redis/fence.js";
+import type { LoggedFence } from "../common/model/redis/fence.js";
 import { syncDirectory } from "../common/system/sync-directory.js";
+import type { FencingToken } from "../common/model/delivery.js";
+import type { Catalog } from "../common/model/discovery/catalog.js";
+import type { Services } from "../common/model/discovery/services.js";
+import type { FollowedPrimary, StoredTerms } from "../common/model/redis/lease.js";
 import { withSharedChecks } from "./stream/assignments.js";
-import type { FencingMemory, StoredCatalog, StoredFence, StoredServices } from "./stored-types.js";
 
 /** What the agent needs to resume work after a restart while no coordinator is reachable. */
 export type AgentState = {
@@ -28,6 +32,43 @@ export type AgentState = {
   /** Served to Redis Sentinel clients. */
   readonly primaries: StoredPrimaries;
   readonly addresses: AddressHistory;
+};
+
+/** What the agent stores, so that it can serve discovery after a restart without a coordinator. */
+export type StoredServices = {
+  readonly position: FencingToken;
+  readonly services: Services;
+  /** The version of each cluster's node list (see `indexOf`). */
+  readonly indexes: ReadonlyMap<string, number>;
+};
+
+/** What the agent stores, so that it can serve the catalog after a restart without a coordinator. */
+export type StoredCatalog = { readonly position: FencingToken; readonly catalog: Catalog };
+
+/** `isReported`: the coordinators have recorded the fence with its current outcome. */
+export type StoredFence = LoggedFence & { readonly isReported: boolean };
+
+/** What the agent stores about one local Redis server, so that fencing survives an agent restart. */
+export type FencingMemory = {
+  /** The last `run_id` that was fenced or needed no fence. Empty if the server has never been seen. */
+  readonly runId: string;
+  /** The primary process that the server replicates from. */
+  readonly upstream?: UpstreamPrimary | undefined;
+  /** The last such process. It outlives `upstream`, because a restarted server still has that primary's data. */
+  readonly followed?: FollowedPrimary | undefined;
+  /** The agent has set `replica-read-only yes` to fence the server, and must set it back. */
+  readonly wasWritableReplica?: boolean | undefined;
+  /** The server was reached at an address of this host, so a server on another host cannot be its successor. */
+  readonly isOnThisHost?: boolean | undefined;
+  /** Present while the server is the primary. */
+  readonly terms?: StoredTerms | undefined;
+};
+
+export type UpstreamPrimary = {
+  readonly addr: string;
+  readonly runId: string;
+  /** The local process that the agent has detached from this primary, and may attach again. */
+  readonly detachedRunId?: string | undefined;
 };
 
 /** What the agent stores, so that it can serve Sentinel clients after a restart without a coordinator. */

@@ -5,11 +5,10 @@ import { EXIT } from "../common/exit-code.js";
 import { ABSTAIN_LEVEL } from "../common/model/assignment.js";
 import { formatLargestUnit } from "../common/text/duration.js";
 import { counted } from "../common/text/plural.js";
-import { sanitize } from "../common/text/sanitize.js";
 import { formatTable } from "../common/text/table.js";
-import { readStatus } from "./status.js";
+import { readStatus, agentWarningText } from "./status.js";
 import type { AgentStatus } from "./status.js";
-import type { AgentModuleCommands, AgentStatusText } from "./module-commands.js";
+import type { AgentModuleCommands, AgentStatusText } from "./module.js";
 
 /** `duck-agent status`: shows the streams, checks and overload level of the running agent. */
 export function addAgentStatusCommand(
@@ -116,16 +115,6 @@ function sourceLines({ sources = [], sourceProblems = [] }: AgentStatus): readon
     ...(rows.length === 0 ? [] : ["", renderTable(["SOURCE", "NODES"], rows)]),
     ...sourceProblems.map(agentWarningText),
   ];
-}
-
-export function agentWarningText({
-  message,
-  hint,
-}: {
-  readonly message: string;
-  readonly hint: string;
-}): string {
-  return sanitize(`warning: ${message}\n  hint: ${hint}`, { hasColours: false });
 }
 
 function renderTable(headers: readonly string[], rows: readonly (readonly string[])[]): string {

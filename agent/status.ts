@@ -5,7 +5,8 @@ import type { FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 import { once } from "node:events";
 import { json } from "node:stream/consumers";
-import type { ScheduleStats, ObserverOverload } from "./checks/schedule.js";
+import type { ScheduleStats } from "./checks/schedule.js";
+import type { ObserverOverload } from "../common/model/assignment.js";
 import { systemClock } from "../common/async/clock.js";
 import { withDeadline } from "../common/async/deadline.js";
 import { CONFIG_DEFAULTS, DEFAULT_CONFIG_PATH } from "../common/config/defaults.js";
@@ -14,6 +15,7 @@ import { ClusterduckError, causedBy, hasCode, messageOf } from "../common/errors
 import type { ErrorCode } from "../common/errors.js";
 import { probeSocket } from "../common/net/dead-sockets.js";
 import { closeServer } from "../common/net/server-lifecycle.js";
+import { sanitize } from "../common/text/sanitize.js";
 import type { ProxyState } from "./proxies/bundle-dispatcher.js";
 import type { ServerNote } from "./servers/server-notes.js";
 import type { StreamStatus } from "./stream/stream.js";
@@ -173,4 +175,14 @@ export async function callAgent(
   } finally {
     await directory?.close();
   }
+}
+
+export function agentWarningText({
+  message,
+  hint,
+}: {
+  readonly message: string;
+  readonly hint: string;
+}): string {
+  return sanitize(`warning: ${message}\n  hint: ${hint}`, { hasColours: false });
 }

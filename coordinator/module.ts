@@ -10,11 +10,12 @@ import type { BoundService, ServiceHandlers } from "../common/grpc/service.js";
 import type { Logger } from "../common/logging/logger.js";
 import { memoizeByObject } from "../common/memoize.js";
 import type { NodeRef } from "../common/model/node.js";
+import type { Caller } from "../common/auth/roles.js";
+import type { TlsIdentity } from "../common/tls/identity.js";
+import type { DrainStatus } from "../common/model/restart.js";
 import type { TierService } from "../proto/gen/clusterduck/v1/tier_pb.js";
-import type { AuditNotes } from "./api/access/audit-notes.js";
-import type { ApiHooks, ControlContext, ControlHandlers } from "./api/context.js";
-import type { AddRoutes } from "./api/http/api.js";
-import type { Chore } from "./decide/housekeeping.js";
+import type { ApiHooks, ControlContext, ControlHandlers, ModuleRoute } from "./api/context.js";
+import type { Chore } from "./state/commands.js";
 import type { ChoreInput } from "./decide/loop/chore-runner.js";
 import type { DecisionLoop } from "./decide/loop/decision-loop.js";
 import type { InboundMessage, LinkHooks } from "./fleet/agent-link.js";
@@ -24,7 +25,11 @@ import type { TierWatch } from "./members/health/tier-watch.js";
 import type { OwnIdentity } from "./members/identity.js";
 import type { MemberClients } from "./members/member-clients.js";
 import type { Replica } from "./replica/replica.js";
-import type { StateView } from "./state/model.js";
+import type { StateView, NodeRecord } from "./state/model.js";
+
+/** A module that is not in the daemon's list gets a stand-in from `main/stand-ins.ts`. */
+export const COORDINATOR_MODULE_NAMES = ["redis", "kubernetes", "restart", "discovery", "pools"] as const;
+export type CoordinatorModuleName = (typeof COORDINATOR_MODULE_NAMES)[number];
 
 /**
  * The part of a module that is always loaded: when to start it, and its share of the public interface, which is the
@@ -34,6 +39,7 @@ export type CoordinatorModule<Hooks extends CoordinatorHooks = CoordinatorHooks>
   CoordinatorCore,
   Hooks
 > & {
+  readonly name: CoordinatorModuleName;
   /** Called after every log entry until the module runs, so it must be cheap. */
   readonly isNeeded?: (state: StateView, config: CoordinatorConfig) => boolean;
   /** An agent's message waits for the start of the modules that it is for. */
@@ -41,7 +47,7 @@ export type CoordinatorModule<Hooks extends CoordinatorHooks = CoordinatorHooks>
   readonly methods?: (core: CoordinatorCore) => Partial<ControlHandlers>;
   /** The methods that other coordinators call. */
   readonly peerMethods?: (core: CoordinatorCore) => Partial<ServiceHandlers<typeof TierService>>;
-  readonly routes?: AddRoutes;
+  readonly routes?: readonly ModuleRoute[];
   readonly metrics?: (registry: Registry, core: CoordinatorCore) => void;
 };
 
@@ -59,7 +65,10 @@ export type CoordinatorHooks = LinkHooks &
   };
 
 /** The control service with authorization and forwarding to the leader, and the audit log. */
-export type ControlAccess = { readonly control: BoundService; readonly notes: AuditNotes };
+export type ControlAccess = {
+  readonly control: BoundService;
+  readonly audit: (caller: Pick<Caller, "name" | "from">, what: string, why: string) => void;
+};
 
 /** What the core offers to a module. */
 export type CoordinatorCore = {
@@ -71,7 +80,19 @@ export type CoordinatorCore = {
   readonly fleet: Fleet & { readonly size: number };
   readonly decisions: Pick<DecisionLoop, "checkNow" | "repliesOf">;
   readonly api: ControlContext;
-  readonly watch: TierWatch;
+  readonly watch: Pick<TierWatch, "members">;
+  readonly membership: {
+    /** Rejects a call from a coordinator that was removed. @throws ClusterduckError PERMISSION_DENIED */
+    readonly assertIsMember: (caller: TlsIdentity | null) => void;
+    /** Removes a coordinator, on the leader. `by` is the author for the audit log. */
+    readonly remove: (id: string, by: string) => Promise<void>;
+  };
+  readonly drains: {
+    /** Which proxies and clients may still use a draining node. Only the leader knows. */
+    readonly statusOf: (node: NodeRecord) => DrainStatus;
+    /** Why a drain of the cluster's nodes may cut off requests that are shorter than its timeout. */
+    readonly warningsOf: (cluster: string, drainTimeoutMs: number) => string[];
+  };
   /** Clients for the other coordinators. Null for a standalone coordinator, and during the start. */
   readonly peers: () => Pick<MemberClients, "to"> | null;
   readonly modules: Pick<ModuleSet<CoordinatorCore, CoordinatorHooks>, "get" | "start"> & {

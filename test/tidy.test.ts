@@ -123,6 +123,32 @@ test("the core imports no module, not even a type", () => {
   );
 });
 
+test("modules import exactly those files of the daemons that docs/ARCHITECTURE.md lists", () => {
+  const page = readFileSync(join(ROOT, "docs/ARCHITECTURE.md"), "utf8");
+  const table = page.split("### What modules import\n")[1]?.split("\n#")[0] ?? "";
+  const listed = [...table.matchAll(/^\| `([^`]+)`/gm)].map(([, file = ""]) => file);
+  const ofModules = imports.filter(
+    ({ from, to }) => from.startsWith("modules/") && !isTest(from) && /^(agent|coordinator)\//.test(to),
+  );
+
+  assert.deepEqual(
+    ofModules.flatMap(({ from, to }) => (listed.includes(to) ? [] : `${from} imports ${to}`)),
+    [],
+    "pass it through the module's context, or move it to common/ or into the module",
+  );
+  assert.deepEqual(
+    listed.filter((file) => !ofModules.some(({ to }) => to === file)),
+    [],
+    "no module imports these files: remove them from the list",
+  );
+  const reExport = /^export (type )?(\*|\{)/m;
+  assert.deepEqual(
+    listed.filter((file) => reExport.test(readFileSync(join(ROOT, file), "utf8"))),
+    [],
+    "a re-export offers another file under a listed name",
+  );
+});
+
 test("the lists of modules load only declarations: of the modules, their subcommands and their metrics", () => {
   const loaded = new Set(["bin/src/agent-modules.ts", "bin/src/coordinator-modules.ts"]);
   for (const file of loaded)

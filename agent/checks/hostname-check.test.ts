@@ -9,7 +9,7 @@ import { checkContext, runOnce, summary } from "../../test/support/check-context
 import { freePort } from "../../test/support/free-port.js";
 import { createHttpCheck } from "./http/http.js";
 import { HostnameCheck } from "./hostname-check.js";
-import { DnsCache } from "./dns-cache.js";
+import { DnsCache } from "../../common/net/dns-cache.js";
 
 /** Starts an HTTP server that records Host headers. Any address in 127.0.0.0/8 is loopback. */
 async function listen(

@@ -1,6 +1,6 @@
 import type { Observation } from "../../common/model/observation.js";
 import type { HealthCheck, CheckContext, CheckFactory } from "./check.js";
-import type { DnsCache } from "./dns-cache.js";
+import type { DnsCache } from "../../common/net/dns-cache.js";
 
 /** The check of one resolved address, and how many of its runs are in flight. */
 type AddressCheck = { readonly check: HealthCheck; runs: number };

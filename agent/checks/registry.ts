@@ -9,7 +9,7 @@ import { createHttpCheck } from "./http/http.js";
 import { createBasicCheck } from "./redis/basic.js";
 import { createModuleCheck } from "./module.js";
 import { HostnameCheck } from "./hostname-check.js";
-import { DnsCache } from "./dns-cache.js";
+import { DnsCache } from "../../common/net/dns-cache.js";
 import { ProxyHeaderCheck } from "./proxy-header-check.js";
 import { createInfoCheck } from "./redis/info.js";
 import { createTcpCheck } from "./tcp.js";

@@ -2,8 +2,6 @@ import type { CheckConfig } from "../../common/config/checks/index.js";
 import type { ScheduledNode, ObserverOverload } from "../../common/model/assignment.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
 
-export type { ScheduledNode, ObserverOverload } from "../../common/model/assignment.js";
-
 export type ScheduleStats = {
   readonly checks: number;
   readonly runs: number;

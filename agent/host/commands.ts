@@ -4,7 +4,7 @@ import type { CommonFlags, DaemonCommands } from "../../common/daemon/command-li
 import { ClusterduckError } from "../../common/errors.js";
 import { EXIT } from "../../common/exit-code.js";
 import type { SetupRequest } from "./set-up.js";
-import type { AgentModuleCommands, AgentServerSetup } from "../module-commands.js";
+import type { AgentModuleCommands, AgentServerSetup } from "../module.js";
 
 /** `setup` and `pre-remove`. Their code is loaded on demand, because the running agent does not need it. */
 export function addHostCommands(context: DaemonCommands, modules: readonly AgentModuleCommands[]): void {

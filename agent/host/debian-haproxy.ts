@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { ClusterduckError } from "../../common/errors.js";
 import { readProcFile } from "../../common/system/read-or-empty.js";
-import { portHolders } from "../port-holders.js";
+import { portHolders } from "../../common/process/port-holders.js";
 
 /** An entry of `agent.proxies`. */
 export const DEBIAN_HAPROXY = {

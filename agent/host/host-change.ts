@@ -1,20 +1,5 @@
 import { ClusterduckError, messageOf } from "../../common/errors.js";
-
-/** Reverts a step, also one that was applied only in part. */
-type Undo = () => Promise<void>;
-
-/** One step of `duck-agent setup`. It is planned without changing anything, and shown before it is applied. */
-export type HostChange = {
-  /** What the step changes, for the operator. The first line names the file or server. */
-  readonly lines: readonly string[];
-  readonly apply: (context: {
-    /** Call it before the first change that needs reverting. */
-    readonly onFailure: (undo: Undo) => void;
-    /** Aborts when the operator interrupts the command. */
-    readonly signal: AbortSignal;
-    readonly say: (text: string) => void;
-  }) => Promise<void>;
-};
+import type { HostChange, UndoHostChange } from "../module.js";
 
 const INTERRUPTIONS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
@@ -23,7 +8,7 @@ export async function applyHostChanges(
   changes: readonly HostChange[],
   say: (text: string) => void,
 ): Promise<void> {
-  const undos: Undo[] = [];
+  const undos: UndoHostChange[] = [];
   const interrupted = new AbortController();
   const interrupt = (): void => interrupted.abort(new ClusterduckError("COMMAND_FAILED", "Interrupted"));
   for (const name of INTERRUPTIONS) process.on(name, interrupt);

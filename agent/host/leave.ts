@@ -6,7 +6,7 @@ import type { DaemonIo } from "../../common/daemon/command-line.js";
 import { majorityOf } from "../../common/model/majority.js";
 import { StateStore } from "../state-store.js";
 import { readStatus } from "../status.js";
-import type { AgentModuleCommands } from "../module-commands.js";
+import type { AgentModuleCommands } from "../module.js";
 
 /** Returns whether every module reports that the removal is safe. */
 export async function prepareRemoval(

@@ -22,9 +22,8 @@ import { startAgent } from "../join/start-agent.js";
 import { StateStore } from "../state-store.js";
 import { DEBIAN_HAPROXY, assertHaproxyFits } from "./debian-haproxy.js";
 import { applyHostChanges } from "./host-change.js";
-import type { HostChange } from "./host-change.js";
+import type { HostChange, AgentServerSetup } from "../module.js";
 import { Closers } from "../../common/async/closers.js";
-import type { AgentServerSetup } from "../module-commands.js";
 
 export type SetupRequest = {
   /** The agent's configuration file, as an absolute path. */

@@ -1,7 +1,7 @@
 import type { Applier, ApplyOutcome, Bundle, FencingToken } from "../appliers/applier.js";
 import type { ProxyType } from "../../common/config/proxies/proxy-rules.js";
 import { PROXY_RULES } from "../../common/config/proxies/proxy-rules.js";
-import { isOlderToken } from "../appliers/file/apply-queue.js";
+import { isOlderToken } from "../../common/model/delivery.js";
 import type { Clock } from "../../common/async/clock.js";
 import { messageOf } from "../../common/errors.js";
 import type { LogFields, Logger } from "../../common/logging/logger.js";

@@ -3,8 +3,8 @@
  * such as `npm start`, or a launcher that exits after it has forked a daemon. Only a process that provably descends from the
  * command counts. Owning the port proves nothing, because another program can take it.
  */
-import { findSocketHolders } from "../checks/schedule/processes/proc-pid.js";
-import { readListeners } from "../checks/schedule/processes/proc-net.js";
+import { findSocketHolders } from "../../common/process/proc-pid.js";
+import { readListeners } from "../../common/process/proc-net.js";
 import { signalGroups } from "../../common/process/process-group.js";
 import {
   ancestorsOf,

@@ -1,7 +1,7 @@
 import type { AgentConfig } from "../../common/config/schema/agent.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { ObservationReport } from "../../common/model/observation.js";
-import type { ScheduledNode } from "../checks/schedule.js";
+import type { ScheduledNode } from "../../common/model/assignment.js";
 import { HostServers } from "../servers/host-servers.js";
 import { reportProcesses } from "../servers/process-report.js";
 import type { AgentStatus } from "../status.js";

@@ -2,7 +2,7 @@
 import { parseDocument } from "yaml";
 import * as z from "zod";
 import { ClusterduckError, tryOr } from "../../common/errors.js";
-import type { LabelValues } from "./labels.js";
+import type { LabelValues } from "../../common/config/labels.js";
 
 type TargetGroup = { readonly targets: readonly string[]; readonly labels: LabelValues };
 

@@ -7,8 +7,14 @@ import { groupBy } from "../../common/group-by.js";
 import { addressInUrl, nodeAddress } from "../../common/model/address.js";
 import type { SourceProblem } from "../../common/model/source-problem.js";
 import { tagsField } from "../../common/model/tags.js";
-import { attributesFromLabels, labelsUnder, parseLabel, selectLabels, tagsFromLabels } from "./labels.js";
-import type { LabelValues } from "./labels.js";
+import {
+  attributesFromLabels,
+  labelsUnder,
+  parseLabel,
+  selectLabels,
+  tagsFromLabels,
+} from "../../common/config/labels.js";
+import type { LabelValues } from "../../common/config/labels.js";
 import type { ListedNode, NodeListing } from "./source.js";
 import { invalidTargetFile, parseTargetGroups } from "./target-groups.js";
 

@@ -1,5 +1,5 @@
 import type { Assignment } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import type { ScheduledNode } from "../checks/schedule.js";
+import type { ScheduledNode } from "../../common/model/assignment.js";
 import type { NodeKey } from "../../common/model/node.js";
 import { nodeKey } from "../../common/model/node.js";
 import { decodeScheduledNode } from "../../common/wire/assignment.js";

@@ -8,8 +8,10 @@ import type {
   ConnectRequestSchema,
   HelloSchema,
   Welcome,
+  ConnectResponse,
+  HeartbeatSchema,
 } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import type { ObserverOverload } from "../checks/schedule.js";
+import type { ObserverOverload } from "../../common/model/assignment.js";
 import type { Clock } from "../../common/async/clock.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError } from "../../common/errors.js";
@@ -23,7 +25,6 @@ import type { RunEnd } from "../../common/triggers/order.js";
 import { BatchEncoder } from "./batch-encoder.js";
 import type { ObservationBuffer } from "./observation-buffer.js";
 import { untilRoundMs } from "../../common/async/repeat.js";
-import type { AgentHeartbeatFields, AgentInbound, AgentStreamHooks } from "./stream-hooks.js";
 import type { JitteredBackoff } from "../../common/async/backoff.js";
 
 export type AgentRequest = MessageInitShape<typeof ConnectRequestSchema>;
@@ -69,6 +70,24 @@ export type StreamSessionOptions = {
   readonly clock: Clock;
   /** Aborts when the agent stops. */
   readonly signal: AbortSignal;
+};
+
+/** The part of the hello message that is the same for all coordinators. Each stream adds its own fields. */
+export type HelloFields = MessageInitShape<typeof HelloSchema>;
+
+export type AgentInbound = ConnectResponse["message"];
+export type AgentHeartbeatFields = MessageInitShape<typeof HeartbeatSchema>;
+
+/** A module's part in one connection attempt. The module encodes and decodes its own fields. */
+export type AgentStreamHooks = {
+  readonly hello?: HelloFields;
+  readonly heartbeat?: () => AgentHeartbeatFields;
+  /** Called at each heartbeat interval, to repeat messages that are not confirmed yet. */
+  readonly onInterval?: () => void;
+  /** Called after the stream has ended. Null keeps the core's reconnect backoff. */
+  readonly backoff?: (end: { readonly isRefused: boolean }) => JitteredBackoff | null;
+  /** Gets every message after the core. A module that starts late first gets the welcome. An error ends the stream. */
+  readonly receive?: (message: AgentInbound) => void;
 };
 
 /** One connection attempt to a coordinator: sends the agent's messages and detects a silent coordinator. */

@@ -1,7 +1,7 @@
 import { jitteredBackoffMs } from "../../common/async/backoff.js";
 import { AgentService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { Apply, Assignment, ConnectResponse, Welcome } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import type { ScheduledNode } from "../checks/schedule.js";
+import type { ScheduledNode } from "../../common/model/assignment.js";
 import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { ErrorCode } from "../../common/errors.js";
@@ -19,13 +19,11 @@ import { decodeRunOrder } from "../../common/triggers/order.js";
 import type { RunOrder } from "../../common/triggers/order.js";
 import type { ReceivedAssignment } from "./assignments.js";
 import { NO_ASSIGNMENT, applyAssignment } from "./assignments.js";
-import type { HelloFields } from "../identity.js";
+import type { HelloFields, AgentRequest, StreamSessionOptions, AgentInbound } from "./stream-session.js";
 import { followTls } from "./follow-tls.js";
 import type { FollowTlsOptions } from "./follow-tls.js";
 import { ObservationBuffer } from "./observation-buffer.js";
 import { StreamSession } from "./stream-session.js";
-import type { AgentRequest, StreamSessionOptions } from "./stream-session.js";
-import type { AgentInbound } from "./stream-hooks.js";
 
 /** Opens the stream to one coordinator. Tests substitute their own. */
 export type ConnectStream = (

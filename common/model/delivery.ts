@@ -29,6 +29,10 @@ export type RenderedFile = {
 /** A fencing token: the position of the log entry that caused a bundle or command. */
 export type FencingToken = { readonly term: number; readonly index: number };
 
+export function isOlderToken(fencing: FencingToken, than: FencingToken): boolean {
+  return fencing.term < than.term || (fencing.term === than.term && fencing.index < than.index);
+}
+
 /** The result of applying a bundle to one proxy. */
 export type ApplyOutcome = {
   readonly balancer: string;
@@ -82,3 +86,6 @@ export type ProxyTraffic = {
   /** Requests that got a 5xx response from the proxy or a node, or never reached a node. */
   readonly errors: number;
 };
+
+/** How long delivery waits if no node has a verdict. Proxies then use all nodes, as they would without clusterduck. */
+export const NO_VERDICT_GRACE_MS = 20_000;

@@ -13,3 +13,6 @@ export type LostAgentsReport = {
   /** The agents that were removed or drained since the previous report. */
   readonly dismissed: AgentList;
 };
+
+/** An agent that reconnects within this time is not recorded as lost. */
+export const AGENT_GRACE_MS = 3_000;

@@ -11,3 +11,11 @@ export function andList(names: readonly string[], max = 3): string {
   if (names.length > max) return commaList(names, max - 1);
   return names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
 }
+
+/** The first three addresses, for a problem's message. */
+export function listAddresses(nodes: readonly { readonly addr: string }[]): string {
+  return commaList(
+    nodes.map(({ addr }) => addr),
+    3,
+  );
+}

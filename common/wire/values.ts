@@ -1,4 +1,6 @@
 /** Validates and limits the values in protobuf messages. `what` names the value in errors. */
+import type { Timestamp } from "@bufbuild/protobuf/wkt";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { ClusterduckError } from "../errors.js";
 import { truncate } from "../text/truncate.js";
 import type { NodeRef } from "../model/node.js";
@@ -61,4 +63,9 @@ export function invalidMessage(problem: string): ClusterduckError {
 /** For an optional field, which is left unset if there is no value. */
 export function optionalBigInt(value: number | null | undefined): bigint | undefined {
   return value == null ? undefined : BigInt(value);
+}
+
+/** For a timestamp field, which is left unset if there is no time. */
+export function optionalTime(atMs: number | null | undefined): Timestamp | undefined {
+  return atMs == null ? undefined : timestampFromMs(atMs);
 }

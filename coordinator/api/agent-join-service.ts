@@ -17,7 +17,7 @@ import type { TlsSource } from "../../common/tls/source.js";
 import { fromNodeRef } from "../../common/wire/values.js";
 import { AgentJoinService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { Replica } from "../replica/replica.js";
-import { assertAccepted } from "../state/context.js";
+import { assertAccepted } from "../replica/replica.js";
 import { refusalToCertify } from "../state/agents/joined-agents.js";
 import type { CertifyAgentCommand } from "../state/agents/joined-agents.js";
 import { allows } from "../state/features.js";

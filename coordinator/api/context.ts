@@ -1,5 +1,5 @@
 import type { ClusterConfig } from "../../common/config/schema/cluster.js";
-import type { Requester } from "../state/requests.js";
+import type { Requester, Replica } from "../replica/replica.js";
 import type { LogTail } from "../../common/logging/log-tail.js";
 import type { FileTrouble } from "../../common/config/files/file-trouble.js";
 import type { MessageInitShape } from "@bufbuild/protobuf";
@@ -13,23 +13,22 @@ import type { Ballot, BallotEvidence } from "../../common/model/decision.js";
 import type { NodeRef } from "../../common/model/node.js";
 import type { Facts } from "../../common/model/observation.js";
 import type { TlsSource } from "../../common/tls/source.js";
+import type { Caller } from "../../common/auth/roles.js";
 import type { Doubt } from "../decide/doubt.js";
 import type { RenderedHistory } from "../deliver/rendered-history.js";
 import type { BalancerSyncStatus } from "../deliver/sync-status.js";
-import type { Declarations } from "../fleet/declarations.js";
+import type { Declarations, DeclarationEffects } from "../fleet/declarations.js";
 import type { Fleet } from "../fleet/fleet.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { MeasurementStore } from "../measurements/measurement-store.js";
 import type { MemberReadiness } from "../members/health/member-readiness.js";
 import type { ObservedProblem } from "../members/health/tier-health.js";
 import type { TierWatch } from "../members/health/tier-watch.js";
-import type { Replica } from "../replica/replica.js";
 import type { JoinTokenRecord } from "../state/access/model.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import type { AlertResender } from "../triggers/alert-resender.js";
 import type { KnownSecrets } from "./access/known-secrets.js";
 import type { Sessions } from "./access/sessions.js";
-import type { ConfigPreview } from "./methods/config/config-effects.js";
 
 /** The handlers of the named control methods; by default, of all of them. */
 export type ControlHandlers<Names extends ControlMethod = ControlMethod> = Pick<
@@ -117,6 +116,23 @@ export type ApiHooks = {
   readonly routesReads?: (cluster: string) => boolean;
   /** Moves primaries away from a node or an agent. @throws ClusterduckError to refuse its removal. */
   readonly beforeRemoval?: (request: RemovalRequest) => Promise<Omit<Switchover, "$typeName">[]>;
+};
+
+export type ConfigPreview = DeclarationEffects & {
+  readonly before: StateView;
+  /** The state right after the commit, before the agents' declarations are applied again. */
+  readonly after: StateView;
+  readonly balancers: readonly BalancerSyncStatus[];
+};
+
+/** A module's `GET` route that is no control method. Its only parameter is `cluster`. */
+export type ModuleRoute = {
+  /** Relative to `/api/v1`. */
+  readonly path: string;
+  /** The method whose permissions and rate limits apply. */
+  readonly authorizeAs: ControlMethod;
+  /** Resolves to the JSON body. `cluster` is empty if the request names none. */
+  readonly respond: (cluster: string, caller: Caller, context: ControlContext) => Promise<string>;
 };
 
 export type RemovalRequest = {

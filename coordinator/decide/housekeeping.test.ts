@@ -4,7 +4,8 @@ import { aCluster, aNode, aRecord, aState } from "../../test/support/decision-fi
 import type { Command } from "../state/commands.js";
 import { FEATURE_LEVEL } from "../state/features.js";
 import type { AgentRecord, NodeRecord } from "../state/model.js";
-import { AGENT_GRACE_MS, AGENT_RETENTION_MS, agentChores, nodeChores } from "./housekeeping.js";
+import { AGENT_GRACE_MS } from "../../common/model/lost-agents.js";
+import { AGENT_RETENTION_MS, agentChores, nodeChores } from "./housekeeping.js";
 import type { AgentSessionInfo } from "./housekeeping.js";
 
 const SEEN: AgentSessionInfo = {

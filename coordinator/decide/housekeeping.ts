@@ -2,12 +2,13 @@
 import { isLocalAddress } from "../../common/net/loopback.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
+import { AGENT_GRACE_MS } from "../../common/model/lost-agents.js";
 import type { AgentDescription, NodeRecord, StateView } from "../state/model.js";
-import type { Command } from "../state/commands.js";
 import { allows } from "../state/features.js";
 import { clustersOfDueIncidents } from "../state/triggers/incidents.js";
 import { clustersToRotate } from "../state/nodes/rotation.js";
 import { clusterNodes } from "../state/state.js";
+import type { Chore } from "../state/commands.js";
 
 export type AgentSessionInfo = AgentDescription & {
   readonly isConnected: boolean;
@@ -19,12 +20,6 @@ export type AgentSessionInfo = AgentDescription & {
   /** The nodes that the agent can fence. Null or absent until it has reported them. */
   readonly guards?: readonly NodeKey[] | null;
 };
-
-/** A command, with a key that keeps it from being proposed twice concurrently. */
-export type Chore = { readonly key: string; readonly command: Command };
-
-/** An agent that reconnects within this time is not recorded as lost. */
-export const AGENT_GRACE_MS = 3_000;
 
 /** An agent that stays lost this long is removed, together with the nodes that it declared. */
 export const AGENT_RETENTION_MS = 86_400_000;

@@ -2,8 +2,8 @@
 import { hasInfoCheck, mayReportRoles } from "../../common/config/cluster-types.js";
 import type { Transition } from "../../common/model/decision.js";
 import type { NodeRole, NodeState, NodeSymptom } from "../../common/model/node.js";
-import { failoverInProgress, isForeignNode } from "../state/failover/failovers.js";
-import { primaryRecord } from "../state/failover/primary.js";
+import { failoverInProgress } from "../state/failover/failover-records.js";
+import { isForeignNode, primaryRecord } from "../state/failover/primary.js";
 import { allows } from "../state/features.js";
 import type { NodeRecord } from "../state/model.js";
 import { clusterConfig, clusterNodes } from "../state/state.js";

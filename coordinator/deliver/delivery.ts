@@ -3,11 +3,8 @@ import type { BalancerConfig } from "../../common/config/schema/balancers/balanc
 import { messageOf } from "../../common/errors.js";
 import { systemRandom } from "../../common/async/random.js";
 import type { Random } from "../../common/async/random.js";
-import type { EventType } from "../../common/events/catalogue.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Fleet } from "../fleet/fleet.js";
-import type { AppliedEntry } from "../replica/replica.js";
-import { definitionOf } from "../state/commands.js";
 import { BalancerDelivery } from "./balancer-delivery.js";
 import type { BalancerDependencies } from "./balancer-delivery.js";
 import { hasInitialResults } from "./first-round.js";
@@ -16,6 +13,7 @@ import { DeliveryRecorder } from "./recorder.js";
 import { RenderedHistory } from "./rendered-history.js";
 import { Rollouts } from "./rollouts.js";
 import { pollPause } from "../../common/async/repeat.js";
+import { clustersToRender } from "../replica/replica.js";
 
 export type DeliveryOptions = Pick<
   BalancerDependencies,
@@ -259,27 +257,4 @@ export class Delivery {
     this.#running.add(tracked);
     void tracked.finally(() => this.#running.delete(tracked));
   }
-}
-
-const RENDER_EVENTS: ReadonlySet<EventType> = new Set([
-  "state",
-  "nodes",
-  "active",
-  "overlay",
-  "panic",
-  "failover",
-]);
-
-/** Clusters whose rendering an applied entry may have changed. */
-export function clustersToRender(applied: AppliedEntry): ReadonlySet<string> | "all" {
-  const { command, events } = applied;
-  const touched = command === null ? [] : definitionOf(command).touches(command);
-  if (touched === "all") return "all";
-  const clusters = new Set(touched);
-  // Check the events too, because an override can expire at any entry.
-  for (const event of events) {
-    if (event.type === "config") return "all";
-    if (RENDER_EVENTS.has(event.type)) clusters.add(event.cluster);
-  }
-  return clusters;
 }

@@ -3,7 +3,8 @@ import { test } from "node:test";
 
 import { fakeReplica, nodeRecord } from "../../test/support/fake-replica.js";
 import { haproxyConfig } from "../../test/support/haproxy-views.js";
-import { FIRST_ROUND_GRACE_MS, NO_VERDICT_GRACE_MS, hasInitialResults } from "./first-round.js";
+import { FIRST_ROUND_GRACE_MS, hasInitialResults } from "./first-round.js";
+import { NO_VERDICT_GRACE_MS } from "../../common/model/delivery.js";
 
 const decided = nodeRecord("web", "10.0.0.1:80");
 const undecided = nodeRecord("web", "10.0.0.2:80", { state: "unknown" });

@@ -1,10 +1,9 @@
+import { NO_VERDICT_GRACE_MS } from "../../common/model/delivery.js";
 import type { StateView } from "../state/model.js";
 import { isAssessed, clusterConfig, clusterNodes } from "../state/state.js";
 
 /** How long to wait for the remaining nodes, if some already have a verdict. */
 export const FIRST_ROUND_GRACE_MS = 10_000;
-/** How long to wait if no node has a verdict. Proxies then use all nodes, as they would without clusterduck. */
-export const NO_VERDICT_GRACE_MS = 20_000;
 
 /**
  * Whether a cluster has enough health results to be delivered. Right after startup all nodes are unknown, and rendering

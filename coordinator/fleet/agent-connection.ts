@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import type { ScheduledNode } from "../../agent/checks/schedule.js";
+import type { ScheduledNode } from "../../common/model/assignment.js";
 import { Outbox, NamedLanes } from "../../common/async/outbox.js";
 import type { ClusterduckError } from "../../common/errors.js";
 import type { Bundle } from "../../common/model/delivery.js";

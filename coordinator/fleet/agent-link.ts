@@ -7,8 +7,7 @@ import type {
   ConnectResponseSchema,
   Hello,
 } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import type { Declarer } from "./declaration-rules.js";
-import type { AgentFacts } from "./fleet.js";
+import type { AgentFacts, AgentAccess } from "./fleet.js";
 
 export type AgentResponse = MessageInitShape<typeof ConnectResponseSchema>;
 export type InboundMessage = ConnectRequest["message"];
@@ -39,7 +38,7 @@ export type AgentLink = {
   readonly id: string;
   /** Without its nodes and proxies. */
   readonly hello: Hello;
-  readonly access: Pick<Declarer, "clusters">;
+  readonly access: AgentAccess;
   /** The same object as `AgentSession.process`. */
   readonly process: object;
   readonly facts: AgentFacts;

@@ -10,7 +10,7 @@ import type { MessageSources } from "./agent-connection.js";
 import type { AgentResponse } from "./agent-link.js";
 import type { FleetAgent } from "./agent.js";
 import type { AssignmentPlan } from "./assignment.js";
-import { Broadcast } from "./broadcast.js";
+import { Broadcast } from "../../common/async/broadcast.js";
 
 export type PublisherOptions = {
   readonly coordinatorId: string;

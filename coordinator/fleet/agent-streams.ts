@@ -4,7 +4,7 @@
  */
 import { hostname } from "node:os";
 import { isDeepStrictEqual } from "node:util";
-import type { ScheduledNode } from "../../agent/checks/schedule.js";
+import type { ScheduledNode } from "../../common/model/assignment.js";
 import { hasSecrets } from "../../common/config/secrets/masks.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { CONNECTION_RESET } from "../../common/grpc/connection-reset.js";
@@ -26,14 +26,13 @@ import type { PublisherOptions } from "./agent-publisher.js";
 import { readAgentMessages } from "./agent-reader.js";
 import { FleetAgent, announcedFieldsOf } from "./agent.js";
 import { AssignmentPlan } from "./assignment.js";
-import { FLEET_TUNING } from "./fleet.js";
+import { FLEET_TUNING, mayAccessCluster } from "./fleet.js";
 import type { AgentSession, Fleet, FleetListener, FleetTuning } from "./fleet.js";
-import { mayAccessCluster } from "./declaration-rules.js";
 import type { Declarer } from "./declaration-rules.js";
 import { ObserverRing } from "./observers.js";
 import type { ObserverCandidate } from "./observers.js";
 import { watchSilence } from "./silence.js";
-import { Storm } from "./storm.js";
+import { Storm } from "../../common/async/storm.js";
 import type { ServeAgent } from "./workers/relayed-call.js";
 
 export type FleetOptions = PublisherOptions & {

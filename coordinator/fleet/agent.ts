@@ -1,6 +1,6 @@
 import { decodeFileTrouble } from "../../common/wire/file-trouble.js";
 import type { FileTrouble } from "../../common/config/files/file-trouble.js";
-import type { ScheduledNode, ObserverOverload } from "../../agent/checks/schedule.js";
+import type { ScheduledNode, ObserverOverload } from "../../common/model/assignment.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey } from "../../common/model/node.js";
 import type { ProxyHealth } from "../../common/model/delivery.js";

@@ -1,26 +1,24 @@
 import { isDeepStrictEqual } from "node:util";
 import { scheduledChecks } from "../../common/config/node-checks.js";
-import type { ScheduledNode } from "../../agent/checks/schedule.js";
+import type { ScheduledNode, FencingPolicy } from "../../common/model/assignment.js";
 import { memoizeByObject } from "../../common/memoize.js";
 import { GroupedMap } from "../state/grouped-map.js";
 import { numericAddrOf, parseAddress } from "../../common/model/address.js";
 import { plansFailover } from "../../common/config/cluster-types.js";
-import type { FencingPolicy } from "../../common/model/assignment.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { canonicalHost } from "./agent-location.js";
 import type { VerifiedLocation } from "./agent-location.js";
-import { mayAccessCluster } from "./declaration-rules.js";
+import { mayAccessCluster } from "./fleet.js";
 import type { AppliedEntry } from "../replica/replica.js";
 import { definitionOf } from "../state/commands.js";
-import { knownAgentOf } from "../state/agents/agents.js";
+import { knownAgentOf, clusterConfig, clusterNodes, declaredNodes } from "../state/state.js";
 import { allows } from "../state/features.js";
 import type { NodeRecord, StateView } from "../state/model.js";
-import { ipRoutesOf } from "../state/failover/routes.js";
-import { failoverPolicyOf } from "../state/failover/policy.js";
+import { ipRoutesOf, failoverPolicyOf } from "../state/failover/policy.js";
 import { isObserved, primaryRecord } from "../state/failover/primary.js";
-import { clusterConfig, clusterNodes, declaredNodes } from "../state/state.js";
+import { networkScopeOf, commonNetwork } from "../state/nodes/traffic.js";
 
 export type PlannedAgent = VerifiedLocation & { readonly id: string; readonly isConnected: boolean };
 
@@ -234,26 +232,6 @@ export function fencingPolicyOf(state: PlanState, record: NodeRecord): FencingPo
     ...shared,
     ...(hasNames ? { peers: others.map(({ addr }) => addr) } : {}),
   };
-}
-
-/** The identity of the network in which a node's address is valid. Empty if it is valid everywhere, null if unknown. */
-export function networkScopeOf(
-  record: NodeRecord,
-  {
-    state,
-    networkIdentity,
-  }: { readonly state: Pick<StateView, "members" | "agents">; readonly networkIdentity: string },
-): string | null {
-  if (hostOf(record) !== LOCAL_HOST) return "";
-  const declarer = record.declaredBy === null ? undefined : state.agents.get(record.declaredBy);
-  return declarer?.networkIdentity ?? commonNetwork(state, networkIdentity);
-}
-
-/** The network of the configuration's loopback addresses. Null if the coordinators are in different networks. */
-function commonNetwork({ members }: Pick<StateView, "members">, ownNetwork: string): string | null {
-  for (const { removedAtMs, networkIdentity } of members.values())
-    if (removedAtMs === null && networkIdentity !== ownNetwork) return null;
-  return ownNetwork;
 }
 
 type AssignmentDiff = {

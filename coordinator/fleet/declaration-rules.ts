@@ -5,19 +5,15 @@ import { shellArg } from "../../common/text/shell-quote.js";
 import { matchesName } from "../state/name-pattern.js";
 import type { StateView } from "../state/model.js";
 import { clusterConfig, clusterNodes, quoteList } from "../state/state.js";
+import type { AgentAccess } from "./fleet.js";
+import { mayAccessCluster } from "./fleet.js";
 
 /** An agent that declares nodes, that is, registers the servers on its host as nodes of a cluster. */
-export type Declarer = {
+export type Declarer = AgentAccess & {
   readonly id: string;
   /** The agent connected over TLS. Otherwise it uses the local socket of the coordinator's operator, and is trusted. */
   readonly isCertified: boolean;
-  /** The clusters that the agent's certificate covers. Absent if it covers all. */
-  readonly clusters?: readonly string[];
 };
-
-export function mayAccessCluster({ clusters }: Pick<Declarer, "clusters">, cluster: string): boolean {
-  return clusters === undefined || clusters.includes(cluster);
-}
 
 /**
  * Why a declared node is not accepted. `noCluster`: its cluster is not configured. `notAllowed`: the cluster accepts no

@@ -1,7 +1,7 @@
 import type { DiscoveryUsage } from "../../common/model/discovery/discovery-usage.js";
 import type { FileTrouble } from "../../common/config/files/file-trouble.js";
 import type { ApplyOutcome, Bundle } from "../../agent/appliers/applier.js";
-import type { ScheduledNode, ObserverOverload } from "../../agent/checks/schedule.js";
+import type { ScheduledNode, ObserverOverload } from "../../common/model/assignment.js";
 import type { ProxyHealth } from "../../common/model/delivery.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import type { ObservationReport } from "../../common/model/observation.js";
@@ -60,6 +60,13 @@ export type AgentSession = AgentDescription &
     /** Names of the commands with which the agent may start pool servers. */
     readonly serverCommands?: readonly string[];
   };
+
+/** The clusters that an agent's certificate covers. Absent if it covers all. */
+export type AgentAccess = { readonly clusters?: readonly string[] };
+
+export function mayAccessCluster({ clusters }: AgentAccess, cluster: string): boolean {
+  return clusters === undefined || clusters.includes(cluster);
+}
 
 export type FleetListener = {
   /** `takenAtMs` is on this coordinator's monotonic clock: the time of arrival minus the report's age. */

@@ -122,3 +122,9 @@ export interface ReplicatedLog {
   withdraw?(): Promise<void>;
   close(): Promise<void>;
 }
+
+/**
+ * What a restore adds to the term: more than any realistic number of elections. A restored coordinator does not know
+ * which term the others have reached, and proxies and agents reject a term below the highest that they have seen.
+ */
+export const TERM_JUMP = 2 ** 20;

@@ -6,12 +6,12 @@ import type { CertificateSummary } from "../../common/grpc/sockets/tls-listener.
 import type { BoundService } from "../../common/grpc/service.js";
 import { localAddresses } from "../../common/net/host-identity.js";
 import { VERSION } from "../../common/version.js";
-import { advertisedAddress, webUiAddress } from "../members/addresses.js";
+import { advertisedAddress, webUiAddress } from "../../common/net/advertised-address.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { agentJoinService, isJoinedAgent } from "../api/agent-join-service.js";
 import { createHttpAuth, tokenAuthenticator } from "../api/access/http-auth.js";
 import { CallerRateLimiter } from "../api/access/rate-limiter.js";
-import { AuditNotes } from "../api/access/audit-notes.js";
+import { AuditNotes, usageNote } from "../api/access/audit-notes.js";
 import { guardService } from "../api/access/guard.js";
 import { Sessions } from "../api/access/sessions.js";
 import { TokenFiles } from "../api/access/token-files.js";
@@ -23,7 +23,7 @@ import { bootId } from "../../common/process/processes.js";
 import { withCommittedRecords } from "../deliver/sync-status.js";
 import type { BalancerSyncStatus } from "../deliver/sync-status.js";
 import { withProxiesOfPeers } from "../deliver/local-proxies.js";
-import type { CoordinatorCore } from "../module.js";
+import type { CoordinatorCore, ControlAccess } from "../module.js";
 import { exportSnapshot } from "../replica/replica-snapshots.js";
 import type { CoordinatorModules } from "./modules.js";
 import type { OpenedState } from "./open-state.js";
@@ -42,9 +42,12 @@ import { withReadTimeout } from "../api/rpc/read-timeout.js";
 import { MemberClients } from "../members/member-clients.js";
 import { tierControl } from "../api/methods/tier-control.js";
 import type { OwnIdentity } from "../members/identity.js";
+import { assertIsMember } from "../members/identity.js";
 import type { ControlLoops } from "./control-loops.js";
 import type { ReportedProxies } from "../decide/loop/vote-receiver.js";
 import { RequestWatch } from "../deliver/requests/request-watch.js";
+import { removeMember } from "../members/remove-member.js";
+import { drainStatusOf, drainWarnings } from "../api/views/drain-status.js";
 
 /** The servers for agents, operators and monitoring: gRPC and HTTP. */
 export type RunningServers = {
@@ -193,7 +196,8 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
       agentAddress: identity.agentAddress,
     });
   }
-  for (const { serve } of modules.running) await serve?.({ control: guardedControl, notes }, closers);
+  const audit: ControlAccess["audit"] = (caller, what, why) => notes.add({ ...usageNote(caller, what), why });
+  for (const { serve } of modules.running) await serve?.({ control: guardedControl, audit }, closers);
   return {
     grpcAddress: server.address,
     httpAddress,
@@ -237,12 +241,20 @@ function coreOf({ options, opened, loops, identity, modules, peers }: ServerOpti
     decisions,
     api,
     watch,
+    membership: {
+      assertIsMember: (caller) => assertIsMember(log, caller),
+      remove: (id, by) => removeMember({ log, replica }, id, by),
+    },
+    drains: {
+      statusOf: (node) => drainStatusOf(node, api),
+      warningsOf: (cluster, timeoutMs) => drainWarnings(cluster, timeoutMs, api),
+    },
     peers,
     modules,
     clock,
     logClock,
     logger,
-  };
+  } satisfies CoordinatorCore;
 }
 
 function controlContext(

@@ -10,7 +10,7 @@ import { raiseFeatureLevel } from "../replica/feature-level.js";
 import type { RaiseOptions } from "../replica/feature-level.js";
 import type { Replica } from "../replica/replica.js";
 import type { MemberStatus, ReplicatedLog } from "../log/replicated-log.js";
-import { assertAccepted } from "../state/context.js";
+import { assertAccepted } from "../replica/replica.js";
 import type { MemberRecord } from "../state/tier/model.js";
 import type { RunningMember, TierMember } from "./identity.js";
 import { removeMember } from "./remove-member.js";

@@ -6,7 +6,7 @@ import type { Logger } from "../../common/logging/logger.js";
 import { localAddresses } from "../../common/net/host-identity.js";
 import type { Random } from "../../common/async/random.js";
 import type { TlsSource } from "../../common/tls/source.js";
-import { advertisedAddress } from "./addresses.js";
+import { advertisedAddress } from "../../common/net/advertised-address.js";
 import { openRaftLog, openSingleMemberLog } from "../log/embedded/open-raft-log.js";
 import { withCoordinatorIds } from "../log/embedded/with-coordinator-ids.js";
 import { foreignDirectoryHint } from "../log/log-errors.js";

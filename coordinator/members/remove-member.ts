@@ -1,6 +1,6 @@
 import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
-import { assertAccepted } from "../state/context.js";
+import { assertAccepted } from "../replica/replica.js";
 
 type LogAndState = {
   readonly log: Pick<ReplicatedLog, "status" | "changeMembership">;

@@ -9,7 +9,7 @@ import { silentLogger } from "../../common/logging/logger.js";
 import { counted } from "../../common/text/plural.js";
 import { toPlain } from "../../common/wire/plain.js";
 import { ControlService, GetStatusResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { sameHostAddress } from "../members/addresses.js";
+import { sameHostAddress } from "../../common/net/advertised-address.js";
 import { loadTls } from "./tier-commands.js";
 import { waitingCoordinatorError } from "../../common/net/waiting-note.js";
 

@@ -17,7 +17,7 @@ import { currentPrimary, publishedRoleOf } from "../state/failover/primary.js";
 import { allows, currentMembers } from "../state/features.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { isAssessed } from "../state/state.js";
-import { placeNodesByRole } from "./by-role.js";
+import { placeNodesByRole } from "../state/nodes/traffic.js";
 import { checkedTlsOf } from "./node-tls.js";
 import type { CheckedTls } from "./node-tls.js";
 import { proxyCheckOf } from "./proxy-check.js";

@@ -1,9 +1,15 @@
+import type { EventType } from "../../common/events/catalogue.js";
+import { ClusterduckError } from "../../common/errors.js";
 import type { Command } from "../state/commands.js";
+import { definitionOf } from "../state/commands.js";
 import type { ApplyResult } from "../state/machine.js";
 import type { CommandResult, StateView } from "../state/model.js";
 import type { LogPosition } from "../log/replicated-log.js";
 
 export type AppliedEntry = ApplyResult;
+
+/** The caller of a change, for the audit log, and the request ID (empty if there is none). */
+export type Requester = { readonly by: string; readonly requestId: string };
 
 /** This coordinator's copy of the replicated state machine (not a Redis replica). All commands go through it. */
 export interface Replica {
@@ -37,3 +43,31 @@ export type OpenReplica = Replica & {
   /** Stops applying entries. The caller must close the log separately. */
   readonly close: () => Promise<void>;
 };
+
+/** @throws ClusterduckError with the code and message of a rejected command. */
+export function assertAccepted(result: CommandResult): void {
+  if (!result.isAccepted) throw new ClusterduckError(result.code, result.message);
+}
+
+const RENDER_EVENTS: ReadonlySet<EventType> = new Set([
+  "state",
+  "nodes",
+  "active",
+  "overlay",
+  "panic",
+  "failover",
+]);
+
+/** Clusters whose rendering an applied entry may have changed. */
+export function clustersToRender(applied: AppliedEntry): ReadonlySet<string> | "all" {
+  const { command, events } = applied;
+  const touched = command === null ? [] : definitionOf(command).touches(command);
+  if (touched === "all") return "all";
+  const clusters = new Set(touched);
+  // Check the events too, because an override can expire at any entry.
+  for (const event of events) {
+    if (event.type === "config") return "all";
+    if (RENDER_EVENTS.has(event.type)) clusters.add(event.cluster);
+  }
+  return clusters;
+}

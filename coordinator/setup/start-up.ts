@@ -15,7 +15,7 @@ import { silentLogger } from "../../common/logging/logger.js";
 import { packageRoot } from "../../common/package-root.js";
 import { readTlsOnce } from "../../common/tls/source.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { sameHostAddress } from "../members/addresses.js";
+import { sameHostAddress } from "../../common/net/advertised-address.js";
 import { publicAddress, tlsFiles } from "./host-plan.js";
 import type { HostPlan } from "./host-plan.js";
 

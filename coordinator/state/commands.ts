@@ -264,6 +264,9 @@ type Table = typeof COMMANDS;
 
 export type Command = Parameters<Table[keyof Table]["apply"]>[1];
 
+/** A command, with a key that keeps it from being proposed twice concurrently. */
+export type Chore = { readonly key: string; readonly command: Command };
+
 /** The types of the commands that leave a record in the audit log. */
 export type AuditedCommand = {
   [Type in keyof Table]: Table[Type]["audit"] extends null ? never : Type;

@@ -1,4 +1,3 @@
-import { ClusterduckError } from "../../common/errors.js";
 import type { EventData, EventType } from "../../common/events/catalogue.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef, NodeState } from "../../common/model/node.js";
@@ -143,9 +142,4 @@ export function refused(
 /** Rejects a command from another term. `subject` is continued by "in term N". */
 export function wrongTerm({ term }: ApplyContext, subject: string, commandTerm: number): CommandResult {
   return refused("CONFLICT", `${subject} in term ${commandTerm}, and the current term is ${term}`);
-}
-
-/** @throws ClusterduckError with the code and message of a rejected command. */
-export function assertAccepted(result: CommandResult): void {
-  if (!result.isAccepted) throw new ClusterduckError(result.code, result.message);
 }

@@ -6,9 +6,6 @@ import { refused } from "./context.js";
 import type { ApplyContext } from "./context.js";
 import type { CommandResult, NodeRecord, RequestRecord, StateView } from "./model.js";
 
-/** The caller of a change, for the audit log, and the request ID (empty if there is none). */
-export type Requester = { readonly by: string; readonly requestId: string };
-
 /** The result for a request ID that was already applied. Null if the ID is new. */
 export function resultOfDuplicate(
   { requests }: Pick<StateView, "requests">,

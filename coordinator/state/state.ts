@@ -1,5 +1,6 @@
 import type { ClusterConfig } from "../../common/config/schema/cluster.js";
-import type { NodeState } from "../../common/model/node.js";
+import type { NodeState, NodeKey, NodeRef } from "../../common/model/node.js";
+import { nodeKey } from "../../common/model/node.js";
 import { countNodes } from "../../common/display/node-counts.js";
 import type { NodeCounts } from "../../common/display/node-counts.js";
 import { compareText } from "../../common/text/compare-text.js";
@@ -78,6 +79,26 @@ export function declaredNodes({ nodes }: Pick<StateView, "nodes">, agentId: stri
   return [...nodes.values()].filter((node) => node.declaredBy === agentId);
 }
 
+/** The ID of the agent that fences a Redis server, according to its last report. An exited agent does not count. */
+export function fencingAgentOf(state: Pick<StateView, "agents">, node: NodeRef): string | undefined {
+  const key = nodeKey(node);
+  return [...state.agents.values()].find(({ guards }) => guards?.includes(key) === true)?.id;
+}
+
+/** Like `fencingAgentOf`, but an agent that has exited counts too, until its record is removed. */
+export function knownAgentOf(state: Pick<StateView, "agents">, node: NodeRef): string | undefined {
+  const key = nodeKey(node);
+  return (
+    fencingAgentOf(state, node) ??
+    [...state.agents.values()].find(({ formerGuards }) => formerGuards?.includes(key) === true)?.id
+  );
+}
+
+/** The primaries on drained hosts that still wait for a switchover. */
+export function pendingSwitchovers({ agents }: Pick<StateView, "agents">): readonly NodeKey[] {
+  return [...agents.values()].flatMap(({ drain }) => Object.keys(drain?.waiting ?? {}));
+}
+
 /** The node's last known state: `unknown` falls back to the state before it. */
 export function heldStateOf(node: Pick<NodeRecord, "state" | "heldState">): NodeState {
   return node.state === "unknown" ? node.heldState : node.state;
@@ -86,6 +107,11 @@ export function heldStateOf(node: Pick<NodeRecord, "state" | "heldState">): Node
 /** Whether the node has had a decision, has an override, is stopped, or is healthy without checks. */
 export function isAssessed(node: Pick<NodeRecord, "cutIndex" | "overlay" | "state" | "isStopped">): boolean {
   return node.cutIndex > 0 || node.overlay !== null || node.state !== "unknown" || node.isStopped === true;
+}
+
+/** Whether the node's facts are current. Those of any other node are from before it failed or its observers left. */
+export function isReporting({ state }: NodeRecord): boolean {
+  return state === "healthy" || state === "degraded";
 }
 
 /** Whether the node is in rotation. */

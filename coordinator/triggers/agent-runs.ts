@@ -7,7 +7,7 @@ import { compareStarts } from "../../common/triggers/order.js";
 import type { RunEnd, RunStart } from "../../common/triggers/order.js";
 import type { Replica } from "../replica/replica.js";
 import type { AgentSession, Fleet } from "../fleet/fleet.js";
-import { mayAccessCluster } from "../fleet/declaration-rules.js";
+import { mayAccessCluster } from "../fleet/fleet.js";
 import type { RunRecord } from "../state/model.js";
 import { triggerOf } from "../state/triggers/run-config.js";
 import { runHostName, openRuns, slotOf } from "../state/triggers/run-records.js";

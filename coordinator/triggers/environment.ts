@@ -1,12 +1,12 @@
 import type { ActionConfig } from "../../common/config/schema/triggers/action.js";
 import type { TriggerConfig } from "../../common/config/schema/triggers/trigger.js";
-import { MAX_VARIABLE_BYTES } from "../../common/config/schema/values.js";
 import type { TriggerEvent } from "../../common/extension/api.js";
 import { failoverText } from "../../common/display/failover-text.js";
 import { incidentText } from "../../common/display/incident-text.js";
 import { mapValues } from "../../common/map-values.js";
 import { pickVariables } from "../../common/system/inherited-environment.js";
 import { ALWAYS_PASSED } from "../../common/triggers/actions/action.js";
+import { sanitizeVariable } from "../../common/triggers/sanitize-variable.js";
 import type { RunRecord } from "../state/model.js";
 
 /**
@@ -53,16 +53,6 @@ export function eventVariables(run: RunRecord, headline = ""): Record<string, st
     ...(event.failover === undefined ? {} : { FAILOVER_TEXT: failoverText(event.failover, event.atMs) }),
   };
   return mapValues(variables, sanitizeVariable);
-}
-
-/**
- * Replaces control characters, because a value may quote a node's response with a NUL in it. An oversized value becomes
- * a notice that is not valid JSON: a truncated or empty list could be mistaken for the full one.
- */
-export function sanitizeVariable(value: string): string {
-  const bytes = Buffer.byteLength(value);
-  if (bytes > MAX_VARIABLE_BYTES) return `(${bytes} bytes are too long for a variable: read standard input)`;
-  return value.replaceAll(/[\u0000-\u001f\u007f]/g, " ");
 }
 
 /** The whole event, for the command's standard input. */

@@ -16,11 +16,11 @@ import {
   parseLabel,
   selectLabels,
   tagsFromLabels,
-} from "../../agent/sources/labels.js";
-import type { LabelValues } from "../../agent/sources/labels.js";
+} from "../../common/config/labels.js";
+import type { LabelValues } from "../../common/config/labels.js";
 import { withoutProcessState } from "../../agent/sources/source.js";
 import type { ListedNode, NodeListing } from "../../agent/sources/source.js";
-import { forConsulProvider, traefikDefinitions, traefikPort } from "../../agent/sources/traefik-tags.js";
+import { forConsulProvider, traefikDefinitions, traefikPort } from "./traefik-tags.js";
 
 export const CLUSTER_LABEL = "clusterduck.cluster";
 

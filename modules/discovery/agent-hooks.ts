@@ -1,5 +1,5 @@
 import type { AgentCore, AgentHooks } from "../../agent/module.js";
-import type { AgentStreamHooks } from "../../agent/stream/stream-hooks.js";
+import type { AgentStreamHooks } from "../../agent/stream/stream-session.js";
 import type { Closers } from "../../common/async/closers.js";
 import { catalogDigest, decodeCatalog } from "./wire/catalog.js";
 import { decodeServices, servicesDigest } from "./wire/services.js";

@@ -1,4 +1,4 @@
-import { gaugesIn } from "../../coordinator/api/http/metrics/gauges.js";
+import { gaugesIn } from "../../common/gauges.js";
 import type { CoordinatorModule } from "../../coordinator/module.js";
 import type { DiscoveryCoordinatorHooks } from "./coordinator-hooks.js";
 
@@ -8,12 +8,14 @@ export const coordinatorDiscoveryModule: CoordinatorModule<DiscoveryCoordinatorH
   isNeededFor: (message) =>
     message.case === "hello" && (message.value.answersDiscovery || message.value.wantsCatalog),
   load: async () => (await import("./coordinator-hooks.js")).coordinatorDiscoveryHooks,
-  routes: (server, context, authorizeAs) => {
-    const options = { context, authorize: authorizeAs("listNodes") };
-    server.get<{ Querystring: Record<string, string> }>("/sd/prometheus", async (request, reply) =>
-      (await import("./coordinator/prometheus-discovery.js")).servePrometheusTargets(request, reply, options),
-    );
-  },
+  routes: [
+    {
+      path: "/sd/prometheus",
+      authorizeAs: "listNodes",
+      respond: async (...request) =>
+        (await import("./coordinator/prometheus-discovery.js")).prometheusTargetsJson(...request),
+    },
+  ],
   metrics: (registry, { fleet, modules }) => {
     const help = "Writes that an agent's read-only Consul API has refused since the agent started";
     gaugesIn(registry).labelled("consul_refused_writes", help, ["agent"], (self) => {

@@ -14,6 +14,7 @@ import { problemReporter } from "./problem-reporter.js";
 import { ReplicaService } from "./replica-service.js";
 import { scaledDownServers, serverScaling } from "./server-scaling.js";
 import { TaskLoop } from "./task-loop.js";
+import type { CoordinatorCore } from "../../coordinator/module.js";
 
 type Options = Pick<TaskContext, "viewOf" | "addressesOf" | "clock" | "logger"> & {
   readonly id: string;
@@ -21,6 +22,7 @@ type Options = Pick<TaskContext, "viewOf" | "addressesOf" | "clock" | "logger"> 
   readonly env: Readonly<NodeJS.ProcessEnv>;
   readonly log: ReplicatedLog;
   readonly replica: Replica;
+  readonly membership: CoordinatorCore["membership"];
 };
 
 export type KubernetesController = {
@@ -101,7 +103,7 @@ function startTerm(options: Options, api: KubernetesApi, term: number): () => vo
 }
 
 function tasksOf(
-  { id, log, config: { statefulSet, clusters } }: Options,
+  { id, log, membership, config: { statefulSet, clusters } }: Options,
   context: TaskContext,
 ): readonly ObjectTask[] {
   const tasks: ObjectTask[] = [];
@@ -112,6 +114,6 @@ function tasksOf(
       tasks.push(new ReplicaService({ ...target, service: replicaService }, context));
     tasks.push(serverScaling(target, context));
   }
-  if (statefulSet !== null) tasks.push(coordinatorScaling({ id, log, statefulSet }, context));
+  if (statefulSet !== null) tasks.push(coordinatorScaling({ id, log, membership, statefulSet }, context));
   return tasks;
 }

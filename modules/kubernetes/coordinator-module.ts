@@ -1,5 +1,5 @@
 import type { Registry } from "prom-client";
-import { gaugesIn } from "../../coordinator/api/http/metrics/gauges.js";
+import { gaugesIn } from "../../common/gauges.js";
 import type { CoordinatorCore, CoordinatorModule } from "../../coordinator/module.js";
 import { kubernetesConditions } from "../../coordinator/state/tier/conditions.js";
 

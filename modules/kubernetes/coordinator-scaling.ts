@@ -4,17 +4,18 @@
  */
 import { majorityOf } from "../../common/model/majority.js";
 import type { MemberStatus, ReplicatedLog } from "../../coordinator/log/replicated-log.js";
-import { removeMember } from "../../coordinator/members/remove-member.js";
 import type { ObjectTask, TaskContext } from "./object-task.js";
 import { SCALE_RESOURCE } from "./objects.js";
 import { beyondScale, podAt, podOrdinal } from "./pods.js";
 import type { Scale } from "./pods.js";
+import type { CoordinatorCore } from "../../coordinator/module.js";
 
 type Member = Pick<MemberStatus, "id" | "address" | "role" | "silentMs">;
 type Options = {
   readonly id: string;
   readonly statefulSet: string;
-  readonly log: Pick<ReplicatedLog, "status" | "changeMembership" | "transferLeadership">;
+  readonly log: Pick<ReplicatedLog, "status" | "transferLeadership">;
+  readonly membership: CoordinatorCore["membership"];
 };
 
 /** Shorter than the 10 s after which a coordinator is reported as lost. */
@@ -23,8 +24,8 @@ const GONE_AFTER_MS = 3_000;
 const STOP_DELAY_MAX_MS = 20_000;
 
 export function coordinatorScaling(
-  { id, statefulSet, log }: Options,
-  { api, replica, logger }: TaskContext,
+  { id, statefulSet, log, membership }: Options,
+  { api, logger }: TaskContext,
 ): ObjectTask {
   return {
     object: `StatefulSet ${statefulSet}`,
@@ -39,7 +40,7 @@ export function coordinatorScaling(
         const step = planScaleDown(log.status().members, id, scale);
         if (step === null) return;
         if (step.kind === "transfer") return log.transferLeadership(step.id);
-        await removeMember({ log, replica }, step.id, `scale-down of ${statefulSet}`);
+        await membership.remove(step.id, `scale-down of ${statefulSet}`);
         logger.info("kubernetes.coordinator_removed", {
           coordinator: step.id,
           replicas: scale.spec.replicas,

@@ -1,7 +1,7 @@
 /** Finds the servers that a scale-down deletes, and removes their agents and nodes afterwards. */
 import { withDeadline } from "../../common/async/deadline.js";
-import { assertAccepted } from "../../coordinator/state/context.js";
-import { failoverInProgress } from "../../coordinator/state/failover/failovers.js";
+import { assertAccepted } from "../../coordinator/replica/replica.js";
+import { failoverInProgress } from "../../coordinator/state/failover/failover-records.js";
 import { currentPrimary } from "../../coordinator/state/failover/primary.js";
 import type { NodeRecord, StateView } from "../../coordinator/state/model.js";
 import { clusterConfig, clusterNodes } from "../../coordinator/state/state.js";

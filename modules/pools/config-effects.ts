@@ -1,7 +1,7 @@
 import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import { groupBy } from "../../common/group-by.js";
 import { counted } from "../../common/text/plural.js";
-import type { ConfigPreview } from "../../coordinator/api/methods/config/config-effects.js";
+import type { ConfigPreview } from "../../coordinator/api/context.js";
 import { poolCapacity } from "../../coordinator/state/nodes/pool-servers.js";
 import { clusterConfig, clusterNodes } from "../../coordinator/state/state.js";
 import { removableServers } from "./plan.js";

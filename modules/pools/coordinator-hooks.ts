@@ -1,7 +1,7 @@
 import type { Closers } from "../../common/async/closers.js";
 import type { PoolOrder } from "../../common/model/pool.js";
 import type { AgentSession } from "../../coordinator/fleet/fleet.js";
-import { AgentTopic } from "../../coordinator/fleet/topic.js";
+import { AgentTopic } from "../../common/async/topic.js";
 import type { CoordinatorCore, CoordinatorHooks } from "../../coordinator/module.js";
 import type { Replica } from "../../coordinator/replica/replica.js";
 import { definitionOf } from "../../coordinator/state/commands.js";

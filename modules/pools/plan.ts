@@ -11,7 +11,7 @@ import type { PoolServerReport } from "../../common/model/pool.js";
 import { compareText } from "../../common/text/compare-text.js";
 import { counted } from "../../common/text/plural.js";
 import { allows } from "../../coordinator/state/features.js";
-import type { Command } from "../../coordinator/state/commands.js";
+import type { Command, Chore } from "../../coordinator/state/commands.js";
 import type { NodeRecord, PoolServerRecord, StateView } from "../../coordinator/state/model.js";
 import {
   poolAgents,
@@ -21,7 +21,6 @@ import {
   type PoolCandidate,
 } from "../../coordinator/state/nodes/pool-servers.js";
 import { clusterConfig, clusterNodes } from "../../coordinator/state/state.js";
-import type { Chore } from "../../coordinator/decide/housekeeping.js";
 
 export type PoolAgent = PoolCandidate & {
   readonly zone: string;

@@ -3,7 +3,7 @@ import { CLUSTER_TYPES } from "../../common/config/cluster-types.js";
 import { backupRoot } from "../../common/config/files/state-dir.js";
 import type { CoordinatorConfig } from "../../common/config/schema/coordinator.js";
 import { memoizeByObject } from "../../common/memoize.js";
-import { clusterFilter } from "../../coordinator/api/rpc/lookup.js";
+import { clusterFilter } from "../../coordinator/api/rpc/arguments.js";
 import { failoverHistory } from "../../coordinator/api/views/failover.js";
 import type { InboundMessage } from "../../coordinator/fleet/agent-link.js";
 import type { CoordinatorCore, CoordinatorModule } from "../../coordinator/module.js";

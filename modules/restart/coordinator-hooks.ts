@@ -1,6 +1,5 @@
 import type { Closers } from "../../common/async/closers.js";
 import type { ControlContext, Problem } from "../../coordinator/api/context.js";
-import { drainStatusOf } from "../../coordinator/api/views/drain-status.js";
 import type { CoordinatorCore, CoordinatorHooks } from "../../coordinator/module.js";
 import { clusterNodes } from "../../coordinator/state/state.js";
 import { coordinatorRedisModule } from "../redis/coordinator-module.js";
@@ -10,7 +9,7 @@ import { restartMethods } from "./restart-methods.js";
 export type RestartHooks = CoordinatorHooks & { readonly methods: ReturnType<typeof restartMethods> };
 
 export function coordinatorRestartHooks(core: CoordinatorCore, closers: Closers): RestartHooks {
-  const { api, modules, logger } = core;
+  const { modules, logger } = core;
   const failovers = async () => (await modules.start(coordinatorRedisModule)).failovers;
   const loop = new RestartLoop({
     ...core,
@@ -18,10 +17,10 @@ export function coordinatorRestartHooks(core: CoordinatorCore, closers: Closers)
       replicationOf: async (cluster) => (await failovers()).replicationOf(cluster),
       switchOverFrom: async (...request) => (await failovers()).switchOverFrom(...request),
     },
-    drainOf: (node) => drainStatusOf(node, api),
+    drainOf: core.drains.statusOf,
     logger: logger.child("restart"),
   });
-  return { methods: restartMethods(api, closers.own(loop)), problems: restartProblems };
+  return { methods: restartMethods(core, closers.own(loop)), problems: restartProblems };
 }
 
 export function restartProblems({ replica }: ControlContext): Problem[] {

@@ -1,4 +1,4 @@
-import { requireCluster } from "../../coordinator/api/rpc/lookup.js";
+import { requireCluster } from "../../coordinator/api/rpc/arguments.js";
 import type { CoordinatorModule } from "../../coordinator/module.js";
 import type { RestartHooks } from "./coordinator-hooks.js";
 

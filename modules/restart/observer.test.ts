@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import type { Observation } from "../../common/model/observation.js";
-import type { DrainStatus } from "../../coordinator/api/views/drain-status.js";
+import type { DrainStatus } from "../../common/model/restart.js";
 import { DRAINED, ScriptedRestart, SUCCEEDED } from "../../test/support/scripted-restart.js";
 import { EMPTY_OUTCOME } from "../../common/triggers/actions/action.js";
 import { allowedVariablesOf } from "../../common/triggers/order.js";

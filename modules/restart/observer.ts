@@ -3,7 +3,7 @@ import type { Clock } from "../../common/async/clock.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import { compareStarts } from "../../common/triggers/order.js";
 import type { RunEnd } from "../../common/triggers/order.js";
-import type { DrainStatus } from "../../coordinator/api/views/drain-status.js";
+import type { DrainStatus } from "../../common/model/restart.js";
 import type { AgentSession, Fleet } from "../../coordinator/fleet/fleet.js";
 import type { Replica } from "../../coordinator/replica/replica.js";
 import type { NodeRecord } from "../../coordinator/state/model.js";

@@ -2,9 +2,9 @@
 import { parseAddress } from "../../common/model/address.js";
 import { mapValues } from "../../common/map-values.js";
 import { ATTRIBUTE_PREFIX } from "../../common/triggers/order.js";
+import { sanitizeVariable } from "../../common/triggers/sanitize-variable.js";
 import type { RunOrder, RunStart } from "../../common/triggers/order.js";
 import type { RestartNode, RestartRecord } from "../../coordinator/state/restarts/model.js";
-import { sanitizeVariable } from "../../coordinator/triggers/environment.js";
 
 /** Every leader derives the same value from the state, so the agent recognizes a repeated order. */
 export function restartRunStart({ cluster }: RestartRecord, { run, sinceMs, index }: RestartNode): RunStart {

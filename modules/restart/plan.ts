@@ -6,8 +6,8 @@ import { andList } from "../../common/text/name-list.js";
 import { counted } from "../../common/text/plural.js";
 import { allows } from "../../coordinator/state/features.js";
 import type { NodeRecord, StateView } from "../../coordinator/state/model.js";
-import type { RestartNode, RestartRecord } from "../../coordinator/state/restarts/model.js";
-import { acceptsTraffic } from "../../coordinator/state/nodes/accepts-traffic.js";
+import type { RestartNode, RestartRecord, RestartStep } from "../../coordinator/state/restarts/model.js";
+import { acceptsTraffic } from "../../coordinator/state/nodes/traffic.js";
 import {
   isBeingRestarted,
   minActiveShortfall,
@@ -16,7 +16,6 @@ import {
   skipReason,
   unavailabilityRisk,
 } from "../../coordinator/state/restarts/rules.js";
-import type { RestartStep } from "../../coordinator/state/restarts/steps.js";
 import { clusterConfig, heldStateOf, isActive } from "../../coordinator/state/state.js";
 import type { RestartAction, RestartView } from "./view.js";
 

@@ -5,15 +5,18 @@ import { compareText } from "../../common/text/compare-text.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { commaList } from "../../common/text/name-list.js";
 import type { ReplicationSummary } from "../redis/failover/reports/replication-summary.js";
-import { mayAccessCluster } from "../../coordinator/fleet/declaration-rules.js";
+import { mayAccessCluster } from "../../coordinator/fleet/fleet.js";
 import type { AgentSession } from "../../coordinator/fleet/fleet.js";
 import { SINCE } from "../../coordinator/state/features.js";
 import type { NodeRecord, StateView } from "../../coordinator/state/model.js";
-import type { RestartSettings } from "../../coordinator/state/restarts/model.js";
-import { acceptsTraffic } from "../../coordinator/state/nodes/accepts-traffic.js";
-import { restartConflict } from "../../coordinator/state/restarts/restarts.js";
-import type { StartRestartCommand } from "../../coordinator/state/restarts/restarts.js";
-import { instanceOf, minActiveShortfall, skipReason } from "../../coordinator/state/restarts/rules.js";
+import type { RestartSettings, StartRestartCommand } from "../../coordinator/state/restarts/model.js";
+import { acceptsTraffic } from "../../coordinator/state/nodes/traffic.js";
+import {
+  restartConflict,
+  instanceOf,
+  minActiveShortfall,
+  skipReason,
+} from "../../coordinator/state/restarts/rules.js";
 import { clusterConfig, clusterNodes } from "../../coordinator/state/state.js";
 import { turnRank } from "./plan.js";
 

@@ -2,30 +2,40 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { invalidArgument } from "../../common/errors.js";
 import { RESTART_PARALLEL_MAX } from "../../common/model/restart.js";
-import { readDrainTimeout, readTimeout } from "../../coordinator/api/rpc/timeouts.js";
+import {
+  readDrainTimeout,
+  readTimeout,
+  clusterFilter,
+  requireCluster,
+  readReason,
+} from "../../coordinator/api/rpc/arguments.js";
 import type { StartRestartRequest, RestartSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { RestartRecord, RestartSettings } from "../../coordinator/state/restarts/model.js";
-import { newRestart, RESTART_ACTIONS } from "../../coordinator/state/restarts/restarts.js";
-import type { ControlContext, ControlHandlers } from "../../coordinator/api/context.js";
-import { requireFeature } from "../../coordinator/api/rpc/feature-gate.js";
-import { clusterFilter, requireCluster } from "../../coordinator/api/rpc/lookup.js";
-import { oncePerRequest, proposeFor, proposeOnce, requesterOf } from "../../coordinator/api/rpc/propose.js";
-import { readReason } from "../../coordinator/api/rpc/reason-and-expiry.js";
-import { drainWarnings } from "../../coordinator/api/views/drain-status.js";
-import { optionalTime } from "../../coordinator/api/views/optional-time.js";
+import { newRestart } from "../../coordinator/state/restarts/rules.js";
+import { RESTART_ACTIONS } from "../../coordinator/state/restarts/model.js";
+import type { ControlHandlers } from "../../coordinator/api/context.js";
+import {
+  requireFeature,
+  oncePerRequest,
+  proposeFor,
+  proposeOnce,
+  requesterOf,
+} from "../../coordinator/api/rpc/propose.js";
+import { optionalTime } from "../../common/wire/values.js";
 import type { RestartLoop } from "./restart-loop.js";
+import type { CoordinatorCore } from "../../coordinator/module.js";
 
 const DEFAULT_HEALTH_TIMEOUT_MS = 300_000;
 
 /** The control methods that start, pause, resume, cancel and list rolling restarts. */
 export function restartMethods(
-  context: ControlContext,
+  { api: context, drains }: Pick<CoordinatorCore, "api" | "drains">,
   restarts: Pick<RestartLoop, "prepare" | "waitingOf">,
 ): ControlHandlers<"startRestart" | "controlRestart" | "listRestarts"> {
   const { replica, clock } = context;
   const viewOf = (record: RestartRecord, details = restarts.waitingOf(record.id)) => ({
     ...restartView(record, details),
-    warnings: record.endedAtMs === null ? drainWarnings(record.cluster, record.drainTimeoutMs, context) : [],
+    warnings: record.endedAtMs === null ? drains.warningsOf(record.cluster, record.drainTimeoutMs) : [],
   });
   const respond = (record: RestartRecord | undefined) =>
     record === undefined ? {} : { restart: viewOf(record) };

@@ -1,9 +1,8 @@
 /** The input and output of `planRestart()`. Durations count only the time that this leader has observed. */
-import type { DrainStatus } from "../../coordinator/api/views/drain-status.js";
+import type { DrainStatus } from "../../common/model/restart.js";
 import type { ReplicationSummary } from "../redis/failover/reports/replication-summary.js";
 import type { StateView } from "../../coordinator/state/model.js";
-import type { RestartNode, RestartRecord } from "../../coordinator/state/restarts/model.js";
-import type { RestartStep } from "../../coordinator/state/restarts/steps.js";
+import type { RestartNode, RestartRecord, RestartStep } from "../../coordinator/state/restarts/model.js";
 
 export type RestartView = {
   readonly state: StateView;

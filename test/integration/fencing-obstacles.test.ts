@@ -12,7 +12,7 @@ import { longTest } from "../support/effort.js";
 import { freePort } from "../support/free-port.js";
 import { infoCheck, partsOf, send, sendAll, start } from "../support/readiness.js";
 import { until } from "../support/until.js";
-import type { FencingMemory } from "../../agent/stored-types.js";
+import type { FencingMemory } from "../../agent/state-store.js";
 
 longTest("a fence stops writes once the user may set replica-read-only", async (t) => {
   const user = "duck on >secret ~* +@all -config|set";

@@ -8,7 +8,7 @@ import { test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createHealthCheck } from "../../agent/checks/registry.js";
 import { ExitPoller, POLLED_PROCESSES_MAX } from "../../agent/checks/schedule/processes/exit-poller.js";
-import { parseStat } from "../../agent/checks/schedule/processes/proc-pid.js";
+import { parseStat } from "../../common/process/proc-pid.js";
 import { ProcessWatcher } from "../../agent/checks/schedule/processes/process-watcher.js";
 import { createSchedule } from "../../agent/checks/schedule/scheduler.js";
 import { systemClock } from "../../common/async/clock.js";

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { until } from "./until.js";
-import type { FencingMemory } from "../../agent/stored-types.js";
+import type { FencingMemory } from "../../agent/state-store.js";
 
 /** The output of `duckctl failovers check` once a replica is eligible and the leader awaits no confirmation. */
 export const READY_FOR_FAILOVER = /^(?![^]*has not saved)[^]*Would promote: \d/;

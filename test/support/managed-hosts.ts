@@ -11,7 +11,7 @@ import { SENTINEL_PORT } from "./redis-hosts.js";
 import type { CleanupContext, RedisHost, RedisHosts } from "./redis-hosts.js";
 import { createTlsTier } from "./tls.js";
 import { until } from "./until.js";
-import type { FencingMemory } from "../../agent/stored-types.js";
+import type { FencingMemory } from "../../agent/state-store.js";
 
 const GRPC_PORT = 7400;
 const RAFT_PORT = 9910;

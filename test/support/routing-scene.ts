@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 
 import type { Observation } from "../../common/model/observation.js";
 import { Decider } from "../../coordinator/decide/decider.js";
-import { placeNodesByRole } from "../../coordinator/render/by-role.js";
+import { placeNodesByRole } from "../../coordinator/state/nodes/traffic.js";
 import { masterGroups } from "../../modules/redis/sentinel/coordinator/master-groups.js";
 import { FEATURE_LEVEL } from "../../coordinator/state/features.js";
 import { runQuery } from "../../modules/redis/sentinel/queries.js";

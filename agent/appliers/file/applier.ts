@@ -13,7 +13,8 @@ import { fileOwner } from "./disk/file-owner.js";
 import { managedFiles, pathsOf, pathMismatchOf } from "./disk/managed-files.js";
 import { statePathPrefix, applierStateStore, toleratingFullDisk } from "./applier-state.js";
 import type { ApplierState } from "./applier-state.js";
-import { isOlderToken, createApplyQueue } from "./apply-queue.js";
+import { isOlderToken } from "../../../common/model/delivery.js";
+import { createApplyQueue } from "./apply-queue.js";
 import type { ApplyTools, AttemptResult } from "./apply-job.js";
 import { isRunningStructure, parseDiskState } from "./disk/disk-state.js";
 

@@ -1,7 +1,8 @@
 import type { Clock } from "../../../common/async/clock.js";
 import { withAnySignal } from "../../../common/async/any-signal.js";
 import { serialQueue } from "../../../common/async/serial-queue.js";
-import type { ApplyOutcome, Bundle, FencingToken } from "../applier.js";
+import { isOlderToken } from "../../../common/model/delivery.js";
+import type { ApplyOutcome, Bundle } from "../applier.js";
 import type { AttemptResult } from "./apply-job.js";
 
 export type ApplyQueueOptions = {
@@ -131,8 +132,4 @@ export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQ
     hasUrgent: () => waiting?.isUrgent === true,
     preemption: () => preemption.signal,
   };
-}
-
-export function isOlderToken(fencing: FencingToken, than: FencingToken): boolean {
-  return fencing.term < than.term || (fencing.term === than.term && fencing.index < than.index);
 }

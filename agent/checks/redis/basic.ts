@@ -16,7 +16,8 @@ import { RedisSession } from "./session.js";
 import type { Facts } from "../../../common/model/observation.js";
 import { memoizeByObject } from "../../../common/memoize.js";
 import { Pattern } from "../../../common/text/pattern.js";
-import { detectWritePause, isWriteCommand } from "./write-pause.js";
+import { detectWritePause } from "./write-pause.js";
+import { isWriteCommand } from "../../../common/redis/write-commands.js";
 
 type Step = {
   readonly name: string;

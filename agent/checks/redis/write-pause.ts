@@ -3,15 +3,6 @@ import { raceDeadline } from "../../../common/async/deadline.js";
 import type { ProbeFinding } from "../check.js";
 import { sendOptional } from "./optional-command.js";
 import type { RedisSession } from "./session.js";
-
-/** The commands blocked by CLIENT PAUSE WRITE that checks are likely to use. Not a complete list. */
-const WRITE_COMMANDS: ReadonlySet<string> = new Set(
-  (
-    "APPEND DECR DECRBY DEL EVAL EVALSHA EXPIRE FCALL GETDEL GETEX GETSET HDEL HINCRBY HMSET HSET INCR INCRBY " +
-    "INCRBYFLOAT LPOP LPUSH LSET LTRIM MSET PERSIST PEXPIRE PFADD PSETEX PUBLISH RENAME RPOP RPUSH SADD SET " +
-    "SETEX SETNX SETRANGE SPOP SREM UNLINK XADD XTRIM ZADD ZINCRBY ZREM"
-  ).split(" "),
-);
 /** When to send the PING, and the earliest time to report a pause, as fractions of the timeout. */
 const PING_AT = 0.5;
 const CONCLUDE_AT = 0.85;
@@ -26,11 +17,6 @@ export const WRITES_PAUSED = {
   reason: "notWritable",
   detail: "writes time out while PING works on another connection, probably because of CLIENT PAUSE",
 } as const satisfies ProbeFinding;
-
-/** Whether CLIENT PAUSE WRITE blocks the command. */
-export function isWriteCommand(name: string): boolean {
-  return WRITE_COMMANDS.has(name.toUpperCase());
-}
 
 /**
  * A server under CLIENT PAUSE WRITE, as in a failover, leaves a write pending just as a hung server does. While the

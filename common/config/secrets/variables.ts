@@ -65,3 +65,20 @@ export function withSecretValues(config: FileConfig, values: ReadonlySet<string>
 export function secretValuesField(values: readonly string[] = []): Pick<FileConfig, "secretValues"> {
   return values.length === 0 ? {} : { secretValues: values };
 }
+
+type AppliedConfig = { readonly yaml: string; readonly secretValues?: readonly string[] };
+
+const valuesOfConfig = new WeakMap<AppliedConfig, readonly string[]>();
+
+/**
+ * The values of a configuration's secret variables.
+ * @param env This coordinator's environment. It is the only source for a configuration that an older version applied.
+ */
+export function secretValuesOf(config: AppliedConfig, env: Environment): readonly string[] {
+  const values = valuesOfConfig.get(config) ?? [
+    ...(config.secretValues ?? []),
+    ...secretVariableValues(config.yaml, env),
+  ];
+  valuesOfConfig.set(config, values);
+  return values;
+}

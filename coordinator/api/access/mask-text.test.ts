@@ -7,7 +7,7 @@ import { secretValuesField } from "../../../common/config/secrets/variables.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { BalancerSchema, NodeSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { ScriptedState } from "../../../test/support/scripted-state.js";
-import { withoutSecretValues } from "./private-attributes.js";
+import { withoutSecretValues } from "../../../modules/discovery/coordinator/secret-attributes.js";
 import { KnownSecrets } from "./known-secrets.js";
 import { maskLogLine, maskThrown, otherClustersMask } from "./mask-text.js";
 import { redact } from "./redact.js";

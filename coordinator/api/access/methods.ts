@@ -10,9 +10,8 @@ import type {
 } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { AccessTokenRecord, AuditRecord } from "../../state/access/model.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
-import { requireFeature } from "../rpc/feature-gate.js";
-import { requireCluster } from "../rpc/lookup.js";
-import { requesterOf, proposeFor, proposeOnce } from "../rpc/propose.js";
+import { requireFeature, requesterOf, proposeFor, proposeOnce } from "../rpc/propose.js";
+import { requireCluster } from "../rpc/arguments.js";
 import { invalidityReason, idOfHash } from "./tokens.js";
 
 type AccessMethods = ControlHandlers<

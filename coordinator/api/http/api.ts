@@ -16,10 +16,10 @@ import { GetStatusRequestSchema } from "../../../proto/gen/clusterduck/v1/contro
 import type { GetStatusResponseSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { HttpAuth } from "../access/http-auth.js";
 import type { CallerRateLimiter } from "../access/rate-limiter.js";
-import type { ControlContext, ControlHandlers } from "../context.js";
+import type { ControlContext, ControlHandlers, ModuleRoute } from "../context.js";
 import type { EventFeedOptions } from "./streams/event-feed.js";
 import { wantsStream } from "./streams/server-sent-events.js";
-import { addEventRoutes } from "./streams/events.js";
+import { addEventRoutes, assertKnownParameters, readClusterParameter } from "./streams/events.js";
 import { assertJsonContentType, limitJsonStructure } from "./json-body.js";
 import { addLogRoute } from "./streams/log.js";
 import { freshnessHeaders } from "./freshness-headers.js";
@@ -36,15 +36,8 @@ export type RestApiOptions = {
   /** The control service, including forwarding to the leader. */
   readonly control: BoundService;
   readonly access: HttpAuth;
-  readonly moduleRoutes?: readonly AddRoutes[];
+  readonly moduleRoutes?: readonly ModuleRoute[];
 };
-
-/** Adds routes that are not control methods. `authorizeAs` gives a route the permissions and limits of a method. */
-export type AddRoutes = (
-  server: FastifyInstance,
-  context: ControlContext,
-  authorizeAs: (method: ControlMethod) => (request: FastifyRequest, reply: FastifyReply) => Caller,
-) => void;
 
 /** JSON escaping turns a newline into two characters and leaves most others unchanged. */
 const CONFIG_BYTES_MAX = 2 * CONFIG_LIMITS.fileBytes;
@@ -85,8 +78,15 @@ export function addRestApi(server: FastifyInstance, options: RestApiOptions): vo
   const status: EventFeedOptions["status"] = async (clusters) => fetchStatus(clusters, options);
   addEventRoutes(server, { context, authorize: authorizeFor("watchEvents"), credentialWatcher, status });
   addLogRoute(server, { context, authorize: authorizeFor("watchLog"), credentialWatcher });
-  for (const addRoutes of options.moduleRoutes ?? [])
-    addRoutes(server, context, (method) => authorizeFor(method, false));
+  for (const { path, authorizeAs, respond } of options.moduleRoutes ?? [])
+    server.get<{ Querystring: { readonly cluster?: string | string[] } }>(path, async (request, reply) => {
+      assertKnownParameters(request.query, ["cluster"]);
+      const caller = authorizeFor(authorizeAs, false)(request, reply);
+      // A response that takes several turns of the event loop is only as fresh as its beginning.
+      const headers = freshnessHeaders(context);
+      const body = await respond(readClusterParameter(request.query), caller, context);
+      return reply.headers(headers).type("application/json").send(body);
+    });
   let openApiJson: string | undefined;
   server.get("/openapi.json", async (_request, reply) => {
     const { openApiOf } = await import("./openapi.js");

@@ -6,7 +6,7 @@ import type { ProxySyncStatus } from "../../deliver/sync-status.js";
 import type { RolloutStep } from "../../state/proxies/rollouts.js";
 import { scopedContext } from "../access/scoped-context.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
-import { requireBalancer } from "../rpc/lookup.js";
+import { requireBalancer } from "../rpc/arguments.js";
 import { requesterOf, oncePerRequest, proposeFor } from "../rpc/propose.js";
 import { balancerViews } from "../views/balancer.js";
 

@@ -2,7 +2,7 @@ import { scheduledChecks } from "../../../common/config/node-checks.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { outcomeToWire } from "../../../common/wire/observation.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
-import { readNodeRef, requireCluster, requireNode, selectNodes } from "../rpc/lookup.js";
+import { readNodeRef, requireCluster, requireNode, selectNodes } from "../rpc/arguments.js";
 import { checkViews } from "../views/node.js";
 
 export function checkMethods(context: ControlContext): ControlHandlers<"listChecks" | "runCheck"> {

@@ -9,10 +9,9 @@ import type {
 import { assertCoordinatorId } from "../../members/identity.js";
 import type { JoinTokenRecord } from "../../state/access/model.js";
 import type { ControlContext, ControlHandlers, JoinTokenSubject, IssuedJoinToken } from "../context.js";
-import { requireFeature } from "../rpc/feature-gate.js";
-import { requesterOf, oncePerRequest } from "../rpc/propose.js";
+import { requireFeature, requesterOf, oncePerRequest } from "../rpc/propose.js";
 import { coordinatorViews } from "../views/coordinator.js";
-import { optionalTime } from "../views/optional-time.js";
+import { optionalTime } from "../../../common/wire/values.js";
 
 type CoordinatorMethods = ControlHandlers<
   | "listCoordinators"

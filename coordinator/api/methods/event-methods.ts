@@ -9,7 +9,7 @@ import { isEventVisible } from "../access/event-visibility.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { assertPositionExists, eventsRetainedSinceMs } from "../events/event-cursor.js";
 import { matchesSelector, eventStream } from "../events/event-stream.js";
-import { requireCluster } from "../rpc/lookup.js";
+import { requireCluster } from "../rpc/arguments.js";
 import { eventView } from "../views/event.js";
 
 const LIMIT = { default: 100, max: 1_000 };

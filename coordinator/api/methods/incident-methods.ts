@@ -2,9 +2,8 @@
 import { ClusterduckError } from "../../../common/errors.js";
 import type { CallContext } from "../../../common/grpc/service.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
-import { requireFeature } from "../rpc/feature-gate.js";
-import { requireCluster } from "../rpc/lookup.js";
-import { requesterOf, proposeOnce } from "../rpc/propose.js";
+import { requireFeature, requesterOf, proposeOnce } from "../rpc/propose.js";
+import { requireCluster } from "../rpc/arguments.js";
 import { incidentView } from "../views/incident.js";
 
 /** An acknowledgement that lasts longer than this has probably been forgotten. */

@@ -22,7 +22,7 @@ import {
 import type { StateView } from "../../state/model.js";
 import { allAddrs } from "../../state/state.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
-import { selectedClusters } from "../rpc/lookup.js";
+import { selectedClusters } from "../rpc/arguments.js";
 
 type Context = Pick<ControlContext, "measurements" | "clock"> & {
   readonly replica: { readonly state: StateView };

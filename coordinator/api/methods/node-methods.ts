@@ -8,13 +8,18 @@ import type { SetNodeIntentRequest } from "../../../proto/gen/clusterduck/v1/con
 import type { Command } from "../../state/commands.js";
 import type { NodeRecord, RequestRecord } from "../../state/model.js";
 import { hasFlappedRecently } from "../../state/nodes/damping.js";
-import type { Requester } from "../../state/requests.js";
+import type { Requester } from "../../replica/replica.js";
 import { clusterNodes } from "../../state/state.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
-import { selectNodes, readNodeRef, requireCluster, requireNode } from "../rpc/lookup.js";
-import { requesterOf, oncePerRequest, proposeFor } from "../rpc/propose.js";
-import { readExpiry, readReason } from "../rpc/reason-and-expiry.js";
-import { requireFeature } from "../rpc/feature-gate.js";
+import {
+  selectNodes,
+  readNodeRef,
+  requireCluster,
+  requireNode,
+  readExpiry,
+  readReason,
+} from "../rpc/arguments.js";
+import { requesterOf, oncePerRequest, proposeFor, requireFeature } from "../rpc/propose.js";
 import { removeAfterSwitchovers } from "../rpc/removal.js";
 import { nodeView } from "../views/node.js";
 import { lookUpWithBarrier } from "../rpc/read-barrier.js";

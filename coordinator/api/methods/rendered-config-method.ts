@@ -6,7 +6,7 @@ import { ClusterduckError } from "../../../common/errors.js";
 import { displayText } from "../../../common/model/file-texts.js";
 import type { RenderedGeneration } from "../../deliver/rendered-history.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
-import { requireBalancer } from "../rpc/lookup.js";
+import { requireBalancer } from "../rpc/arguments.js";
 
 /** The most added and removed lines in a diff. Its cost grows with the square of their number. */
 const CHANGED_LINES_MAX = 1_000;

@@ -15,8 +15,8 @@ import type { AvailabilityReport, MsByStatus } from "../../state/availability/re
 import type { StateView } from "../../state/model.js";
 import { allAddrs } from "../../state/state.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
-import { requireFeature } from "../rpc/feature-gate.js";
-import { selectedClusters } from "../rpc/lookup.js";
+import { requireFeature } from "../rpc/propose.js";
+import { selectedClusters } from "../rpc/arguments.js";
 
 const MAX_UPTIME_BUCKETS = 200;
 /** Rows times buckets. This many take about 6 MB as JSON. */

@@ -4,7 +4,8 @@ import { parseConfigText } from "../../../common/config/load.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { machineReplica } from "../../../test/support/machine-replica.js";
 import { FEATURE_LEVEL } from "../../state/features.js";
-import { requireConfigFeatures, requireFeature } from "./feature-gate.js";
+import { requireConfigFeatures } from "./feature-gate.js";
+import { requireFeature } from "./propose.js";
 
 test("a call right after the start waits until the coordinators have reported their feature levels", async () => {
   const { clock, replica, reportLevel } = await setUp();

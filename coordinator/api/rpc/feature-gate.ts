@@ -4,14 +4,9 @@ import type { ActionConfig } from "../../../common/config/schema/triggers/action
 import type { BalancerConfig } from "../../../common/config/schema/balancers/balancer.js";
 import type { ProxyTargetConfig } from "../../../common/config/schema/balancers/proxy-target.js";
 import { usesRelaySettings } from "../../../common/config/schema/triggers/mail.js";
-import { ClusterduckError } from "../../../common/errors.js";
-import { ELECTION_WAIT_MS } from "../../members/with-leader.js";
-import { allows, membersWithout } from "../../state/features.js";
 import type { Feature } from "../../state/features.js";
-import { quoteList } from "../../state/state.js";
 import type { ControlContext } from "../context.js";
-
-const POLL_INTERVAL_MS = 50;
+import { requireFeature } from "./propose.js";
 
 type GatedSetting = readonly [feature: Feature, isUsed: boolean, description: string];
 
@@ -146,33 +141,4 @@ function hasProcessTimeout({ validateTimeoutMs, healthTimeoutMs, reload }: Proxy
 function hasRequestOptions(action: ActionConfig): boolean {
   if (action.type !== "notify" || (action.via !== "url" && action.via !== "alertmanager")) return false;
   return (action.headers ?? action.headers_file ?? action.tls) !== undefined;
-}
-
-/**
- * Waits until all coordinators support a feature. Right after a start, they may not have reported their levels yet.
- * @param description Names the feature in the error message, such as "access tokens".
- * @throws ClusterduckError VERSION_UNSUPPORTED if a coordinator is too old; UNREACHABLE if one does not report.
- */
-export async function requireFeature(
-  { replica, clock }: Pick<ControlContext, "replica" | "clock">,
-  feature: Feature,
-  description: string,
-): Promise<void> {
-  const deadlineMs = clock.monotonicMs() + ELECTION_WAIT_MS;
-  while (!allows(replica.state, feature)) {
-    const older = membersWithout(replica.state, feature);
-    if (older.length > 0)
-      throw new ClusterduckError(
-        "VERSION_UNSUPPORTED",
-        `Cannot use ${description} until all coordinators are upgraded: ${quoteList(older)} ${older.length === 1 ? "runs" : "run"} an older version`,
-        { hint: "Upgrade all coordinators; duckctl coordinators list shows their versions" },
-      );
-    if (clock.monotonicMs() >= deadlineMs)
-      throw new ClusterduckError(
-        "UNREACHABLE",
-        `Cannot use ${description} yet: not all coordinators have reported their feature level`,
-        { hint: "Try again when duckctl coordinators list shows that all coordinators are responding" },
-      );
-    await clock.sleep(POLL_INTERVAL_MS);
-  }
 }

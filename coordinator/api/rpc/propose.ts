@@ -1,12 +1,17 @@
-import { invalidArgument } from "../../../common/errors.js";
-import type { Replica } from "../../replica/replica.js";
+import { invalidArgument, ClusterduckError } from "../../../common/errors.js";
+import type { Replica, Requester } from "../../replica/replica.js";
 import type { Command } from "../../state/commands.js";
-import { assertAccepted } from "../../state/context.js";
+import { assertAccepted } from "../../replica/replica.js";
 import type { RequestRecord } from "../../state/model.js";
 import { resultOfDuplicate } from "../../state/requests.js";
-import type { Requester } from "../../state/requests.js";
+import { ELECTION_WAIT_MS } from "../../members/with-leader.js";
+import { allows, membersWithout } from "../../state/features.js";
+import type { Feature } from "../../state/features.js";
+import { quoteList } from "../../state/state.js";
+import type { ControlContext } from "../context.js";
 
 const REQUEST_ID = /^[\w-]{0,64}$/;
+const FEATURE_POLL_MS = 50;
 
 /** The author and request ID to record with a change. @throws ClusterduckError INVALID_ARGUMENT */
 export function requesterOf(
@@ -18,6 +23,35 @@ export function requesterOf(
     `request ID ${JSON.stringify(requestId.slice(0, 200))}`,
     "up to 64 letters, digits, - or _, such as a ULID",
   );
+}
+
+/**
+ * Waits until all coordinators support a feature. Right after a start, they may not have reported their levels yet.
+ * @param description Names the feature in the error message, such as "access tokens".
+ * @throws ClusterduckError VERSION_UNSUPPORTED if a coordinator is too old; UNREACHABLE if one does not report.
+ */
+export async function requireFeature(
+  { replica, clock }: Pick<ControlContext, "replica" | "clock">,
+  feature: Feature,
+  description: string,
+): Promise<void> {
+  const deadlineMs = clock.monotonicMs() + ELECTION_WAIT_MS;
+  while (!allows(replica.state, feature)) {
+    const older = membersWithout(replica.state, feature);
+    if (older.length > 0)
+      throw new ClusterduckError(
+        "VERSION_UNSUPPORTED",
+        `Cannot use ${description} until all coordinators are upgraded: ${quoteList(older)} ${older.length === 1 ? "runs" : "run"} an older version`,
+        { hint: "Upgrade all coordinators; duckctl coordinators list shows their versions" },
+      );
+    if (clock.monotonicMs() >= deadlineMs)
+      throw new ClusterduckError(
+        "UNREACHABLE",
+        `Cannot use ${description} yet: not all coordinators have reported their feature level`,
+        { hint: "Try again when duckctl coordinators list shows that all coordinators are responding" },
+      );
+    await clock.sleep(FEATURE_POLL_MS);
+  }
 }
 
 /**

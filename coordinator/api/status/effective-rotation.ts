@@ -1,11 +1,10 @@
 /** Where the proxies treat a node differently from its committed rotation, the status shows what the proxies do. */
 import type { BalancerConfig } from "../../../common/config/schema/balancers/balancer.js";
 import type { Rotation, NodeRole } from "../../../common/model/node.js";
-import { NO_VERDICT_GRACE_MS } from "../../deliver/first-round.js";
-import { isReadyStandby, lastResortReplicas } from "../../render/by-role.js";
+import { NO_VERDICT_GRACE_MS } from "../../../common/model/delivery.js";
+import { isReadyStandby, lastResortReplicas, nginxExclusionOf } from "../../state/nodes/traffic.js";
 import { currentPrimary } from "../../state/failover/primary.js";
 import type { NodeRecord, StateView } from "../../state/model.js";
-import { nginxExclusionOf } from "../../state/nodes/accepts-traffic.js";
 import { clusterConfig, clusterNodes, isActive, isAssessed } from "../../state/state.js";
 
 /** Without `rule`, the committed rule still applies. */

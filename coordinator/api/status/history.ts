@@ -3,7 +3,7 @@ import { nodeKey } from "../../../common/model/node.js";
 import type { OverlayKind } from "../../../common/model/node.js";
 import type { EventRecord, NodeRecord, StateView } from "../../state/model.js";
 import { countUpTo } from "../events/event-cursor.js";
-import { nodesInOrder } from "../rpc/lookup.js";
+import { nodesInOrder } from "../rpc/arguments.js";
 
 /** One node's state history, for `GET /api/v1/history`. Times are in ISO 8601. */
 export type NodeTimeline = {

@@ -5,7 +5,7 @@ import type { AgentSchema } from "../../../proto/gen/clusterduck/v1/control_pb.j
 import type { ControlContext } from "../context.js";
 import { nodesAtFormerAddresses } from "../status/problems/moved-hosts.js";
 import { hostDrainView } from "./host-drain.js";
-import { optionalTime } from "./optional-time.js";
+import { optionalTime } from "../../../common/wire/values.js";
 
 /** Combines each agent's committed record with its live session at this coordinator. */
 export function agentViews(context: ControlContext): MessageInitShape<typeof AgentSchema>[] {

@@ -7,7 +7,7 @@ import { proxyHealthToWire } from "../../../common/wire/proxy-health.js";
 import type { ProxySyncStatus } from "../../deliver/sync-status.js";
 import type { RolloutRecord } from "../../state/proxies/model.js";
 import type { ControlContext } from "../context.js";
-import { optionalTime } from "./optional-time.js";
+import { optionalTime } from "../../../common/wire/values.js";
 
 const ROLLOUT_PHASES = {
   canary: "canary",

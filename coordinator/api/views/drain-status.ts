@@ -3,6 +3,7 @@ import { shutdownTimeoutMsIn } from "../../../agent/appliers/shutdown-timeout.js
 import { parseAddress } from "../../../common/model/address.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { formatDuration } from "../../../common/text/duration.js";
+import type { DrainStatus } from "../../../common/model/restart.js";
 import type { AgentSession } from "../../fleet/fleet.js";
 import { serverName } from "../../render/haproxy/server-line.js";
 import type { NodeRecord } from "../../state/model.js";
@@ -14,18 +15,6 @@ import { laggingProxyNames, balancerStatusesOf } from "../status/consequences.js
 const SETTLED_MS = 3_000;
 
 type DrainContext = Pick<ControlContext, "replica" | "balancers" | "fleet" | "clock">;
-
-export type DrainStatus = {
-  /** The proxies that may still send new traffic to the node. */
-  readonly unconfirmed: readonly string[];
-  /** A discovery client may still have the node in its cache. That ends by itself, so it never stops a restart. */
-  readonly isCached?: boolean;
-  /** The node left rotation long enough ago for the proxies' statuses to reflect it. */
-  readonly isSettled: boolean;
-  readonly connections: number;
-  /** When the oldest count was taken, on the monotonic clock. -Infinity unless the counts cover all requests. */
-  readonly countedAtMs: number;
-};
 
 type DrainProgress = DrainStatus & {
   /** At least one proxy reports connections. */

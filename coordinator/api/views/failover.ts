@@ -2,13 +2,12 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import { failoverSummary, failoverText } from "../../../common/display/failover-text.js";
-import { optionalBigInt } from "../../../common/wire/values.js";
+import { optionalBigInt, optionalTime } from "../../../common/wire/values.js";
 import type { FailoverSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import { failoverReport } from "../../state/failover/failover-report.js";
+import { failoverReport } from "../../state/failover/failover-records.js";
 import type { FailoverRecord, Prediction } from "../../state/failover/model.js";
 import { clusterConfig } from "../../state/state.js";
 import type { ControlContext } from "../context.js";
-import { optionalTime } from "./optional-time.js";
 import { predictionView } from "./prediction.js";
 
 type FailoverView = MessageInitShape<typeof FailoverSchema>;

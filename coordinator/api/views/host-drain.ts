@@ -5,12 +5,11 @@ import { nodeKey } from "../../../common/model/node.js";
 import { DEFAULT_DRAIN_TIMEOUT_MS } from "../../../common/model/restart.js";
 import { formatDuration } from "../../../common/text/duration.js";
 import { andList } from "../../../common/text/name-list.js";
-import { toUint64 } from "../../../common/wire/values.js";
+import { toUint64, optionalTime } from "../../../common/wire/values.js";
 import type { DrainedNodeSchema, HostDrainSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { HostDrain, NodeRecord } from "../../state/model.js";
 import type { ControlContext } from "../context.js";
 import { drainStatusOf } from "./drain-status.js";
-import { optionalTime } from "./optional-time.js";
 
 type DrainedNode = MessageInitShape<typeof DrainedNodeSchema>;
 

@@ -7,7 +7,7 @@ import { affectedClusters, isAffected, isTransient } from "../../state/triggers/
 import type { StateView } from "../../state/model.js";
 import type { IncidentRecord } from "../../state/triggers/model.js";
 import { isInSwitchoverGap } from "../status/switchover-gap.js";
-import { optionalTime } from "./optional-time.js";
+import { optionalTime } from "../../../common/wire/values.js";
 
 /** An incident, limited to the caller's clusters; null if none is affected. The wire state "over" means closed. */
 export function incidentView(

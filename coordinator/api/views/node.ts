@@ -12,7 +12,7 @@ import { roleAnomalyOf } from "../status/role-anomaly.js";
 import { effectiveRotationOf, routedRole } from "../status/effective-rotation.js";
 import { replicaReadsOf } from "../status/replica-reads.js";
 import { rotationReasonText } from "../status/rotation-text.js";
-import { optionalTime } from "./optional-time.js";
+import { optionalTime } from "../../../common/wire/values.js";
 import { requestFailuresView } from "./request-failures.js";
 
 /** A node's committed record, with its latest observations. */

@@ -6,7 +6,7 @@ import { formatOutage } from "../../../common/text/duration.js";
 import { formatUtcTime } from "../../../common/text/time-format.js";
 import type { FailoverSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Prediction } from "../../state/failover/model.js";
-import { optionalTime } from "./optional-time.js";
+import { optionalTime } from "../../../common/wire/values.js";
 
 const KINDS = { failover: "would fail over", fence: "would fence", wait: "would wait" };
 

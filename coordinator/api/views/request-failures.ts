@@ -4,13 +4,12 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { requestEvidenceText } from "../../../common/display/request-text.js";
 import type { EjectionObstacle, RequestFailures } from "../../../common/model/requests.js";
 import { formatUtcTime } from "../../../common/text/time-format.js";
-import { toUint32 } from "../../../common/wire/values.js";
+import { toUint32, optionalTime } from "../../../common/wire/values.js";
 import type { RequestFailuresSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { NodeRecord } from "../../state/model.js";
 import { ejectionEndMs } from "../../state/nodes/request-failures.js";
 import { clusterConfig, isActive } from "../../state/state.js";
 import type { ControlContext } from "../context.js";
-import { optionalTime } from "./optional-time.js";
 
 const OBSTACLES: Readonly<Record<EjectionObstacle, string>> = {
   primary: "no other node can stand in for a primary",

@@ -10,7 +10,7 @@ import type { RunRecord, StateView } from "../../state/model.js";
 import { currentRuns } from "../../state/triggers/host-runs.js";
 import { reportedRun, runHostName } from "../../state/triggers/run-records.js";
 import { coordinatorOf } from "../../triggers/run-owners.js";
-import { optionalTime } from "./optional-time.js";
+import { optionalTime } from "../../../common/wire/values.js";
 
 /** Converts the record of a trigger run to its API message. */
 export function runView(

@@ -7,7 +7,7 @@ import { scanPauseMs } from "../../fleet/fleet.js";
 import type { Fleet, AgentSession } from "../../fleet/fleet.js";
 import type { StateView } from "../../state/model.js";
 import { agentChores, nodeChores } from "../housekeeping.js";
-import type { Chore } from "../housekeeping.js";
+import type { Chore } from "../../state/commands.js";
 import type { AgentAbsences } from "./agent-absences.js";
 
 export type ChoreInput = {

@@ -5,7 +5,7 @@ import type { Facts } from "../../../common/model/observation.js";
 import { readObjectionTo } from "../../../common/redis/read-rule.js";
 import { statusFrom } from "../../../common/redis/status.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
-import { failoverInProgress } from "../../state/failover/failovers.js";
+import { failoverInProgress } from "../../state/failover/failover-records.js";
 import { currentPrimary, primaryRecord } from "../../state/failover/primary.js";
 import type { NodeRecord } from "../../state/model.js";
 import { clusterConfig } from "../../state/state.js";

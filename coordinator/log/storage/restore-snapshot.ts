@@ -4,6 +4,7 @@ import { ClusterduckError } from "../../../common/errors.js";
 import { coordinatorIdOf } from "../raft-id.js";
 import type { Membership } from "../raft/membership/membership.js";
 import type { LogPosition } from "../replicated-log.js";
+import { TERM_JUMP } from "../replicated-log.js";
 import { createAtomically, realDisk } from "./disk.js";
 import type { Disk } from "./disk.js";
 import { readDirectory } from "./read-directory.js";
@@ -138,12 +139,6 @@ export async function assertNoUnfinishedRestore(disk: Disk, directory: string): 
     `Repeat the restore: duck-coordinator snapshot restore FILE. The previous log is in "${join(directory, "replaced-*")}"`,
   );
 }
-
-/**
- * Larger than any realistic number of elections. A restored coordinator does not know which term the others have
- * reached, and proxies and agents reject messages with a term below the highest they have seen.
- */
-export const TERM_JUMP = 2 ** 20;
 
 /** The first term after a restore, above any that can have followed `knownTerms`. Terms are exact up to 2 ** 53. */
 export function termBeyond(...knownTerms: readonly number[]): number {

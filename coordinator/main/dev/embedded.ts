@@ -6,7 +6,7 @@ import type { AgentModule } from "../../../agent/module.js";
 import type { AgentConfig } from "../../../common/config/schema/agent.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { issueCommand } from "../../../common/tls/problems.js";
-import { sameHostAddress } from "../../members/addresses.js";
+import { sameHostAddress } from "../../../common/net/advertised-address.js";
 import { startCoordinator } from "../coordinator.js";
 import type { RunningCoordinator } from "../coordinator.js";
 import type { CoordinatorOptions } from "../options.js";

@@ -14,7 +14,7 @@ import { defaultHosts } from "../../../common/tls/files.js";
 import { readAuthorities, readTlsMaterial, tlsFileLabel } from "../../../common/tls/material.js";
 import type { TlsMaterial } from "../../../common/tls/material.js";
 import type { TlsSourceOptions } from "../../../common/tls/source.js";
-import { advertisedAddress } from "../addresses.js";
+import { advertisedAddress } from "../../../common/net/advertised-address.js";
 import { certificateRenewer, loadIssuer, readSigner } from "./certificate-renewer.js";
 import type { RenewerOptions } from "./certificate-renewer.js";
 

@@ -6,7 +6,7 @@ import { formatDuration } from "../../../common/text/duration.js";
 import type { ReplicatedLog } from "../../log/replicated-log.js";
 import type { Peer } from "../../log/transport/peer-transport.js";
 import type { Replica } from "../../replica/replica.js";
-import { assertAccepted } from "../../state/context.js";
+import { assertAccepted } from "../../replica/replica.js";
 import { levelOf, membersWithout, SINCE } from "../../state/features.js";
 import type { StateView } from "../../state/model.js";
 import { dataLostRefusal, refusalError } from "./bootstrap-protocol.js";

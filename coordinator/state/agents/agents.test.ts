@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { agentFound, agentLost, fencingAgentOf, knownAgentOf } from "./agents.js";
+import { agentFound, agentLost } from "./agents.js";
+import { fencingAgentOf, knownAgentOf } from "../state.js";
 import type { ApplyContext } from "../context.js";
 import type { AgentRecord } from "../model.js";
 

@@ -1,27 +1,11 @@
 /** Commands that record when agents connect, disconnect and are removed. */
 import { nodeKey } from "../../../common/model/node.js";
-import type { NodeRef } from "../../../common/model/node.js";
 import { forgetCertificateOf } from "../tier/conditions.js";
 import type { AgentRecord, CommandResult, StateView } from "../model.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
 import { quoteList } from "../state.js";
-
-/** The ID of the agent that fences a Redis server, according to its last report. An exited agent does not count. */
-export function fencingAgentOf(state: Pick<StateView, "agents">, node: NodeRef): string | undefined {
-  const key = nodeKey(node);
-  return [...state.agents.values()].find(({ guards }) => guards?.includes(key) === true)?.id;
-}
-
-/** Like `fencingAgentOf`, but an agent that has exited counts too, until its record is removed. */
-export function knownAgentOf(state: Pick<StateView, "agents">, node: NodeRef): string | undefined {
-  const key = nodeKey(node);
-  return (
-    fencingAgentOf(state, node) ??
-    [...state.agents.values()].find(({ formerGuards }) => formerGuards?.includes(key) === true)?.id
-  );
-}
 
 type AgentFoundCommand = {
   readonly type: "agentFound";

@@ -1,13 +1,20 @@
 import { managesRoles } from "../../../common/config/cluster-types.js";
 import { nodeKey } from "../../../common/model/node.js";
-import type { NodeKey, NodeRef } from "../../../common/model/node.js";
+import type { NodeRef } from "../../../common/model/node.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
 import type { CommandResult, HostDrain, NodeRecord, StateView } from "../model.js";
-import { acceptsTraffic } from "../nodes/accepts-traffic.js";
+import { acceptsTraffic } from "../nodes/traffic.js";
 import { hostOverlay, setNodeOverlay } from "../nodes/nodes.js";
-import { clusterConfig, clusterNodes, heldStateOf, isActive, quoteList } from "../state.js";
+import {
+  clusterConfig,
+  clusterNodes,
+  heldStateOf,
+  isActive,
+  quoteList,
+  pendingSwitchovers,
+} from "../state.js";
 
 /*
  * Drains a whole host for maintenance. All nodes on it are drained immediately, except primaries, which first switch
@@ -66,11 +73,6 @@ export function planDrain(state: DrainState, agentId: string, nodes: readonly No
 
 function isPromotable(node: NodeRecord): boolean {
   return node.role === "replica" && node.overlay === null && isHealthy(node);
-}
-
-/** The primaries on drained hosts that still wait for a switchover. */
-export function pendingSwitchovers({ agents }: Pick<StateView, "agents">): readonly NodeKey[] {
-  return [...agents.values()].flatMap(({ drain }) => Object.keys(drain?.waiting ?? {}));
 }
 
 function isHealthy(node: NodeRecord): boolean {

@@ -1,6 +1,6 @@
 /** How the committed state of a node or cluster counts for availability. See docs/how-to/monitoring.md#how-availability-is-measured. */
 import { hasRoleCheck } from "../../../common/config/cluster-types.js";
-import { failoverInProgress } from "../failover/failovers.js";
+import { failoverInProgress } from "../failover/failover-records.js";
 import { currentPrimary, openFenceOf, primaryRecord } from "../failover/primary.js";
 import type { NodeRecord, StateView } from "../model.js";
 import { isRestartSwitchingOver } from "../restarts/switchover.js";

@@ -4,7 +4,7 @@ import { nodeKey } from "../../../common/model/node.js";
 import { MAX_AVAILABILITY_SIZE, OWN_AVAILABILITY_SIZE, SHARED_AVAILABILITY_SIZE } from "../bounds.js";
 import type { Command } from "../commands.js";
 import type { ApplyContext } from "../context.js";
-import { failoverInProgress } from "../failover/failovers.js";
+import { failoverInProgress } from "../failover/failover-records.js";
 import { fencedPeriodOf } from "../failover/fences.js";
 import { allows } from "../features.js";
 import type { AvailabilityRecord } from "./model.js";

@@ -7,7 +7,7 @@ import type { ConfirmedWrites } from "../../../common/model/redis/failover.js";
 import { MAX_PENDING_TRIGGER_RUNS } from "../bounds.js";
 import { encodeCommand } from "../codec.js";
 import type { Command } from "../commands.js";
-import { failoverReport } from "./failover-report.js";
+import { failoverReport } from "./failover-records.js";
 import { FEATURE_LEVEL, SINCE } from "../features.js";
 import { StateMachine } from "../machine.js";
 

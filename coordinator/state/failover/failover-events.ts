@@ -5,7 +5,7 @@ import type { FailoverReport } from "../../../common/model/redis/failover.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { formatBytes } from "../../../common/text/format-bytes.js";
 import type { ApplyContext } from "../context.js";
-import { failoverReport } from "./failover-report.js";
+import { failoverReport } from "./failover-records.js";
 import { allows } from "../features.js";
 import type { DatasetBackup, FailoverEnd, FailoverRecord } from "./model.js";
 import { createFailoverRuns, createRuns } from "../triggers/create-runs.js";

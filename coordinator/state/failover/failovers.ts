@@ -8,36 +8,19 @@ import type { ApplyContext } from "../context.js";
 import { reportBegin, reportEnd, reportLoss } from "./failover-events.js";
 import { endFencesBy } from "./fences.js";
 import { allows } from "../features.js";
+import type { ConfirmedWrites } from "../../../common/model/redis/failover.js";
 import type {
-  ConfirmedWrites,
   DatasetBackup,
   FailoverEnd,
   FailoverRecord,
   FailoverStep,
   ReplicationEvidence,
 } from "./model.js";
-import type { CommandResult, NodeRecord, StateView } from "../model.js";
+import type { CommandResult } from "../model.js";
 import { endPredictions } from "./predictions.js";
 import { currentPrimary, primaryClaimants, primaryRecord } from "./primary.js";
 import { clusterConfig } from "../state.js";
-import { clusterFailovers } from "./failover-records.js";
-
-export function failoverInProgress(
-  state: Pick<StateView, "failovers">,
-  cluster: string,
-): FailoverRecord | undefined {
-  for (const record of clusterFailovers(state, cluster)) if (record.end === null) return record;
-  return undefined;
-}
-
-/** Whether the node has never joined its cluster's replication. If it is a primary, its data is unrelated. */
-export function isForeignNode(
-  state: Pick<StateView, "config" | "failovers" | "featureLevel">,
-  { cluster, addr, hasJoined }: NodeRecord,
-): boolean {
-  if (hasJoined === true || clusterConfig(state, cluster)?.failover !== "auto") return false;
-  return allows(state, "bootstrap") && (primaryRecord(state, cluster)?.to ?? addr) !== addr;
-}
+import { failoverInProgress } from "./failover-records.js";
 
 /** A cluster has at most one failover in progress. */
 type BeginFailoverCommand = {

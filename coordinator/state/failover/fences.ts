@@ -12,10 +12,9 @@ import type { FailoverRecord, FenceRecord } from "./model.js";
 import type { CommandResult, StateView } from "../model.js";
 import { createFenceRuns } from "../triggers/create-runs.js";
 import { isNotifiedChange } from "./failover-events.js";
-import { failoverReport } from "./failover-report.js";
+import { failoverReport, clusterFailovers } from "./failover-records.js";
 import type { PrimaryRecord } from "./primary.js";
 import { isOpenFence } from "./primary.js";
-import { clusterFailovers } from "./failover-records.js";
 
 /** An agent's report. `sinceMs` is on the leader's clock. */
 type NoteFenceCommand = { readonly type: "noteFence"; readonly fence: LoggedFence };

@@ -45,8 +45,6 @@ export type FailoverRecord = {
   readonly isExpired?: true;
 };
 
-export type { ConfirmedWrites };
-
 /** An observation or action during a failover, as text for operators. */
 export type FailoverStep = { readonly atMs: number; readonly text: string };
 
@@ -82,6 +80,11 @@ export type Prediction = {
   /** Identifies a fence, which is reported repeatedly. */
   readonly fenceId?: string;
   readonly end: (PredictionResult & { readonly atMs: number }) | null;
+};
+
+/** The leader's prediction. `result` is set if it is known immediately. */
+export type NewPrediction = Omit<Prediction, "id" | "atMs" | "end"> & {
+  readonly result?: "restarted" | "second";
 };
 
 /** What really happened to the server. `second`: it accepted writes beside the primary. */

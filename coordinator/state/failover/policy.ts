@@ -6,7 +6,9 @@ import type { FailoverPolicy } from "../../../common/config/schema/modules/failo
 import { parseYaml, toData } from "../../../common/config/yaml/document.js";
 import { objectOf, preprocess } from "../../../common/config/yaml/preprocess.js";
 import { memoizeByObject } from "../../../common/memoize.js";
-import type { StateView } from "../model.js";
+import { numericAddrOf, parseAddress } from "../../../common/model/address.js";
+import { isLoopbackHost } from "../../../common/net/loopback.js";
+import type { StateView, NodeRecord } from "../model.js";
 import { clusterConfig } from "../state.js";
 
 export function failoverPolicyOf(state: Pick<StateView, "config">, cluster: string): FailoverPolicy {
@@ -47,4 +49,23 @@ function writtenPresumption(value: unknown): Pick<FailoverPolicy, "presumeDeadAf
   return value === undefined
     ? undefined
     : { presumeDeadAfterMs: presumption.safeParse(value).data ?? 30_000 };
+}
+
+/**
+ * The IP address that replaces the node's host name with `connect_by: ip`. DNS may return a replaced pod's old address,
+ * but its agent knows the new one. Undefined if the node is reached at its configured address.
+ */
+export function routedIpOf({ connectBy }: FailoverPolicy, { ip }: NodeRecord): string | undefined {
+  return connectBy === "ip" && ip !== undefined && !isLoopbackHost(ip) ? ip : undefined;
+}
+
+/** The IP address and port of each node that has a `routedIpOf`, by its configured address. */
+export function ipRoutesOf(
+  policy: FailoverPolicy,
+  nodes: readonly NodeRecord[],
+): Readonly<Record<string, string>> {
+  const routed = nodes.filter(
+    (node) => routedIpOf(policy, node) !== undefined && parseAddress(node.addr).kind === "tcp",
+  );
+  return Object.fromEntries(routed.map((node) => [node.addr, numericAddrOf(node)]));
 }

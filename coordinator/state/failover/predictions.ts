@@ -4,36 +4,12 @@ import type { LoggedFence } from "../../../common/model/redis/fence.js";
 import { MAX_PREDICTIONS, trimFairly } from "../bounds.js";
 import { ACCEPTED } from "../context.js";
 import type { ApplyContext } from "../context.js";
-import type { Prediction, PredictionResult } from "./model.js";
-import type { CommandResult, StateView } from "../model.js";
+import type { Prediction, PredictionResult, NewPrediction } from "./model.js";
+import type { CommandResult } from "../model.js";
 import { primariesOf } from "./fences.js";
 import { isObserved } from "./primary.js";
 import type { PrimaryRecord } from "./primary.js";
-
-/** The leader's prediction. `result` is set if it is known immediately. */
-export type NewPrediction = Omit<Prediction, "id" | "atMs" | "end"> & {
-  readonly result?: "restarted" | "second";
-};
-
-/** The decision about the current outage of a cluster's primary. */
-export function openDecision(
-  { predictions }: Pick<StateView, "predictions">,
-  cluster: string,
-): Prediction | undefined {
-  return predictions.findLast(
-    (each) => each.end === null && each.cluster === cluster && each.action !== "fence",
-  );
-}
-
-/** An outage has one decision. Only a decision to wait can be revised. */
-export function isNewPrediction(
-  state: Pick<StateView, "predictions">,
-  { cluster, action, fenceId }: NewPrediction,
-): boolean {
-  if (action === "fence") return !state.predictions.some((each) => each.fenceId === fenceId);
-  const open = openDecision(state, cluster);
-  return open === undefined || (open.action === "wait" && action === "failover");
-}
+import { openDecision, isNewPrediction } from "./failover-records.js";
 
 type PredictCommand = { readonly type: "predict"; readonly prediction: NewPrediction };
 

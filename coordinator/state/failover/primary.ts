@@ -7,6 +7,7 @@ import type { NodeRecord, StateView } from "../model.js";
 import { clusterConfig, clusterNodes, heldStateOf } from "../state.js";
 import { failoverPolicyOf } from "./policy.js";
 import { clusterFailovers } from "./failover-records.js";
+import { allows } from "../features.js";
 
 /** The newest completed change of a cluster's primary. Its `to` is the committed primary. */
 export type PrimaryRecord = FailoverRecord & { readonly end: FailoverEnd };
@@ -110,6 +111,15 @@ function servesAsPrimary(node: NodeRecord): boolean {
 
 export function isExternalNode(state: Pick<StateView, "config">, { cluster, addr }: NodeRef): boolean {
   return failoverPolicyOf(state, cluster).externalPrimary === addr;
+}
+
+/** Whether the node has never joined its cluster's replication. If it is a primary, its data is unrelated. */
+export function isForeignNode(
+  state: Pick<StateView, "config" | "failovers" | "featureLevel">,
+  { cluster, addr, hasJoined }: NodeRecord,
+): boolean {
+  if (hasJoined === true || clusterConfig(state, cluster)?.failover !== "auto") return false;
+  return allows(state, "bootstrap") && (primaryRecord(state, cluster)?.to ?? addr) !== addr;
 }
 
 export function isObserved(state: Pick<StateView, "config">, cluster: string): boolean {

@@ -4,7 +4,7 @@ import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
 import type { NodeRecord, StateView } from "../model.js";
 import { clusterConfig, clusterNodes, heldStateOf, isActive } from "../state.js";
-import { acceptsTraffic } from "./accepts-traffic.js";
+import { acceptsTraffic } from "./traffic.js";
 import { allowedRemovals } from "./ranking.js";
 
 /** How long a new server may take to start, besides the time for its checks. */

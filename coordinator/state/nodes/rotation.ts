@@ -6,11 +6,10 @@ import { hasRoleCheck, plansFailover } from "../../../common/config/cluster-type
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { Overlay, Placement, Rotation } from "../../../common/model/node.js";
-import { acceptsTraffic } from "./accepts-traffic.js";
+import { acceptsTraffic, mayServeReads } from "./traffic.js";
 import { allows } from "../features.js";
 import type { NodeRecord, StateView } from "../model.js";
 import { asRouted, currentPrimary, primaryRecord } from "../failover/primary.js";
-import { mayServeReads } from "./readers.js";
 import { legacyRotation } from "./legacy-rotation.js";
 import { chooseRotation } from "./ranking.js";
 import { clusterConfig, clusterNodes, heldStateOf } from "../state.js";

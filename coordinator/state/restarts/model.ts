@@ -55,3 +55,26 @@ export type RestartNode = {
   /** In `recovering` and `failed`. `error` is empty if the command succeeded. */
   readonly outcome?: { readonly error: string; readonly outputTail: string };
 };
+
+export type RestartStep =
+  | { readonly kind: "drain"; readonly agent: string }
+  /** Commits the start of the command before the agent gets the order, so that it runs only once. */
+  | { readonly kind: "run"; readonly note: string }
+  | { readonly kind: "ran"; readonly error: string; readonly outputTail: string }
+  /** `ifHealthy` is set once all coordinators know it. */
+  | { readonly kind: "finish"; readonly ifHealthy?: boolean }
+  /** Returns a draining node to rotation. It gets another turn. */
+  | { readonly kind: "requeue" }
+  | { readonly kind: "skip"; readonly note: string }
+  | { readonly kind: "fail"; readonly note: string }
+  /** Stops the restart because the node cannot take its turn. */
+  | { readonly kind: "stop"; readonly note: string };
+
+export type StartRestartCommand = {
+  readonly type: "startRestart";
+  readonly settings: RestartSettings;
+  readonly isReplicated: boolean;
+  readonly nodes: readonly Pick<RestartNode, "addr" | "agent" | "isDeclared" | "instance">[];
+};
+
+export const RESTART_ACTIONS = ["pause", "resume", "cancel"] as const;

@@ -1,18 +1,11 @@
 /** The commands with which an operator starts, pauses, resumes and cancels a rolling restart. */
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
-import type { CommandResult, StateView } from "../model.js";
-import type { RestartNode, RestartRecord, RestartSettings } from "./model.js";
+import type { CommandResult } from "../model.js";
+import type { RESTART_ACTIONS, StartRestartCommand } from "./model.js";
 import { clusterConfig } from "../state.js";
 import { endRestartIfIdle, setRestartPhase, setRestartStatus } from "./records.js";
-import { unfinishedRestart } from "./rules.js";
-
-export type StartRestartCommand = {
-  readonly type: "startRestart";
-  readonly settings: RestartSettings;
-  readonly isReplicated: boolean;
-  readonly nodes: readonly Pick<RestartNode, "addr" | "agent" | "isDeclared" | "instance">[];
-};
+import { unfinishedRestart, restartConflict, newRestart } from "./rules.js";
 
 export function startRestart(context: ApplyContext, command: StartRestartCommand): CommandResult {
   const { cluster } = command.settings;
@@ -23,32 +16,6 @@ export function startRestart(context: ApplyContext, command: StartRestartCommand
   endRestartIfIdle(context, setRestartStatus(context, newRestart(command, context), "running"));
   return ACCEPTED;
 }
-
-/** Why another restart prevents a new one. Null if none does. */
-export function restartConflict(state: Pick<StateView, "restarts">, cluster: string): string | null {
-  const other = unfinishedRestart(state, cluster);
-  if (other === undefined) return null;
-  return `Cannot restart cluster "${cluster}": its rolling restart with command "${other.command}" is ${other.status}`;
-}
-
-export function newRestart(
-  { settings, isReplicated, nodes }: StartRestartCommand,
-  { index, atMs, by }: Pick<ApplyContext, "index" | "atMs" | "by">,
-): RestartRecord {
-  return {
-    ...settings,
-    id: String(index),
-    by,
-    startedAtMs: atMs,
-    endedAtMs: null,
-    status: "running",
-    problem: "",
-    isReplicated,
-    nodes: nodes.map((node) => ({ ...node, phase: "pending", sinceMs: atMs, index, note: "" })),
-  };
-}
-
-export const RESTART_ACTIONS = ["pause", "resume", "cancel"] as const;
 
 type ControlRestartCommand = {
   readonly type: "controlRestart";

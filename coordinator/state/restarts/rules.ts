@@ -2,17 +2,42 @@
 import { hasRoles } from "../../../common/config/cluster-types.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { counted } from "../../../common/text/plural.js";
-import { failoverInProgress } from "../failover/failovers.js";
+import { failoverInProgress } from "../failover/failover-records.js";
 import { currentPrimary } from "../failover/primary.js";
 import type { NodeRecord, StateView } from "../model.js";
-import type { RestartNode, RestartRecord } from "./model.js";
+import type { RestartNode, RestartRecord, StartRestartCommand } from "./model.js";
 import { clusterConfig, clusterNodes, heldStateOf, isActive } from "../state.js";
+import type { ApplyContext } from "../context.js";
 
 export function unfinishedRestart(
   { restarts }: Pick<StateView, "restarts">,
   cluster: string,
 ): RestartRecord | undefined {
   return [...restarts.values()].find((each) => each.cluster === cluster && each.endedAtMs === null);
+}
+
+/** Why another restart prevents a new one. Null if none does. */
+export function restartConflict(state: Pick<StateView, "restarts">, cluster: string): string | null {
+  const other = unfinishedRestart(state, cluster);
+  if (other === undefined) return null;
+  return `Cannot restart cluster "${cluster}": its rolling restart with command "${other.command}" is ${other.status}`;
+}
+
+export function newRestart(
+  { settings, isReplicated, nodes }: StartRestartCommand,
+  { index, atMs, by }: Pick<ApplyContext, "index" | "atMs" | "by">,
+): RestartRecord {
+  return {
+    ...settings,
+    id: String(index),
+    by,
+    startedAtMs: atMs,
+    endedAtMs: null,
+    status: "running",
+    problem: "",
+    isReplicated,
+    nodes: nodes.map((node) => ({ ...node, phase: "pending", sinceMs: atMs, index, note: "" })),
+  };
 }
 
 export function isBeingRestarted({ phase }: RestartNode): boolean {

@@ -3,23 +3,9 @@ import { MAX_RESTART_OUTPUT_TAIL } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import type { CommandResult } from "../model.js";
-import type { RestartNode, RestartRecord } from "./model.js";
+import type { RestartNode, RestartRecord, RestartStep } from "./model.js";
 import { endRestartIfIdle, setRestartPhase, setRestartStatus } from "./records.js";
 import { isBeingRestarted, restartedNode, skipReason, unavailabilityRisk } from "./rules.js";
-
-export type RestartStep =
-  | { readonly kind: "drain"; readonly agent: string }
-  /** Commits the start of the command before the agent gets the order, so that it runs only once. */
-  | { readonly kind: "run"; readonly note: string }
-  | { readonly kind: "ran"; readonly error: string; readonly outputTail: string }
-  /** `ifHealthy` is set once all coordinators know it. */
-  | { readonly kind: "finish"; readonly ifHealthy?: boolean }
-  /** Returns a draining node to rotation. It gets another turn. */
-  | { readonly kind: "requeue" }
-  | { readonly kind: "skip"; readonly note: string }
-  | { readonly kind: "fail"; readonly note: string }
-  /** Stops the restart because the node cannot take its turn. */
-  | { readonly kind: "stop"; readonly note: string };
 
 type StepRestartCommand = {
   readonly type: "stepRestart";

@@ -1,4 +1,4 @@
-import { isOlderToken } from "../../../agent/appliers/file/apply-queue.js";
+import { isOlderToken } from "../../../common/model/delivery.js";
 import { Listeners } from "../../../common/async/listeners.js";
 import type { FencingToken } from "../../../common/model/delivery.js";
 

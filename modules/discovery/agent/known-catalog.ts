@@ -2,7 +2,7 @@ import { memoizeByObject } from "../../../common/memoize.js";
 import { reuseUnchanged } from "../../../common/model/discovery/catalog.js";
 import type { Catalog, CatalogCluster } from "../../../common/model/discovery/catalog.js";
 import { DiscoveryCache } from "./discovery-cache.js";
-import type { StoredCatalog } from "../../../agent/stored-types.js";
+import type { StoredCatalog } from "../../../agent/state-store.js";
 
 export class KnownCatalog extends DiscoveryCache<StoredCatalog> {
   /**

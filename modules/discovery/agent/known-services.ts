@@ -3,7 +3,7 @@ import type { ServiceNode, ServiceNodes, Services } from "../../../common/model/
 import { isSameNodes } from "../wire/services.js";
 import { DiscoveryCache } from "./discovery-cache.js";
 import { KnownCatalog } from "./known-catalog.js";
-import type { StoredCatalog, StoredServices } from "../../../agent/stored-types.js";
+import type { StoredCatalog, StoredServices } from "../../../agent/state-store.js";
 
 export type ServiceRole = "primary" | "replica";
 

@@ -1,7 +1,7 @@
 /** Starts the DNS and HTTP listeners that serve service discovery from the agent's cache. */
 import { isIP } from "node:net";
 import { isDeepStrictEqual } from "node:util";
-import { DnsCache } from "../../../agent/checks/dns-cache.js";
+import { DnsCache } from "../../../common/net/dns-cache.js";
 import type { Clock } from "../../../common/async/clock.js";
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import type { AgentConfig } from "../../../common/config/schema/agent.js";

@@ -1,6 +1,6 @@
-import type { AgentStatusText } from "../../../agent/module-commands.js";
+import type { AgentStatusText } from "../../../agent/module.js";
 import type { AgentStatus } from "../../../agent/status.js";
-import { agentWarningText } from "../../../agent/status-command.js";
+import { agentWarningText } from "../../../agent/status.js";
 import { counted } from "../../../common/text/plural.js";
 
 export type AgentConsulStatus = {

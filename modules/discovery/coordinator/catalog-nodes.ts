@@ -1,10 +1,10 @@
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
-import { withoutSecretValues } from "../../../coordinator/api/access/private-attributes.js";
+import { withoutSecretValues } from "./secret-attributes.js";
 import { publicAttributes } from "../../../common/config/secrets/public-attributes.js";
 import type { CatalogCluster, CatalogNode } from "../../../common/model/discovery/catalog.js";
 import type { ServiceNodes } from "../../../common/model/discovery/services.js";
 import { ownTags } from "../../../common/model/tags.js";
-import { networkScopeOf } from "../../../coordinator/fleet/assignment.js";
+import { networkScopeOf } from "../../../coordinator/state/nodes/traffic.js";
 import type { NodeRecord } from "../../../coordinator/state/model.js";
 import { trafficWeightOf } from "./service-nodes.js";
 

@@ -1,6 +1,6 @@
 /** Nodes in the format of Prometheus's HTTP service discovery. Pure. */
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
-import { withoutSecretValues } from "../../../coordinator/api/access/private-attributes.js";
+import { withoutSecretValues } from "./secret-attributes.js";
 import { publicAttributes } from "../../../common/config/secrets/public-attributes.js";
 import { parseAddress } from "../../../common/model/address.js";
 import { effectiveTags, ownTags } from "../../../common/model/tags.js";

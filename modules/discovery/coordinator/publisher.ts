@@ -1,7 +1,7 @@
 import type { AgentLink } from "../../../coordinator/fleet/agent-link.js";
 import { reconnectTimeMs, scanPauseMs } from "../../../coordinator/fleet/fleet.js";
-import { Storm } from "../../../coordinator/fleet/storm.js";
-import { AgentTopic } from "../../../coordinator/fleet/topic.js";
+import { Storm } from "../../../common/async/storm.js";
+import { AgentTopic } from "../../../common/async/topic.js";
 import type { CoordinatorCore } from "../../../coordinator/module.js";
 import { CATALOG_FORMAT, SERVICES_FORMAT, SentDiscovery } from "./sent-discovery.js";
 import type { ServiceCatalog } from "./service-catalog.js";

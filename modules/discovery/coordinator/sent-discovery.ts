@@ -5,8 +5,8 @@ import type { ServiceNodes } from "../../../common/model/discovery/services.js";
 import type { AgentResponse } from "../../../coordinator/fleet/agent-link.js";
 import { catalogDigest, emptyCatalogUpdate, encodeCatalog } from "../wire/catalog.js";
 import { encodeServices, hasServiceChanges, servicesDigest } from "../wire/services.js";
-import { mayAccessCluster } from "../../../coordinator/fleet/declaration-rules.js";
-import type { Declarer } from "../../../coordinator/fleet/declaration-rules.js";
+import { mayAccessCluster } from "../../../coordinator/fleet/fleet.js";
+import type { AgentAccess } from "../../../coordinator/fleet/fleet.js";
 
 type Clusters<Entry> = ReadonlyMap<string, Entry>;
 /** Without changes, `responses` is one empty update. */
@@ -39,7 +39,7 @@ export const CATALOG_FORMAT: Format<CatalogCluster> = {
 export class SentDiscovery<Entry> {
   readonly #format: Format<Entry>;
   readonly #knownDigest: string;
-  readonly #agent: Pick<Declarer, "clusters">;
+  readonly #agent: AgentAccess;
   /** What the agent has once `#unsent` is empty, and the whole that it is a part of. */
   #last: { readonly sent: Clusters<Entry>; readonly all: Clusters<Entry>; readonly index: number } | null =
     null;
@@ -47,7 +47,7 @@ export class SentDiscovery<Entry> {
   #unsent: AgentResponse[] = [];
 
   /** @param knownDigest Digest of the data that the agent already has. Empty if it has none. */
-  constructor(format: Format<Entry>, knownDigest: string, agent: Pick<Declarer, "clusters">) {
+  constructor(format: Format<Entry>, knownDigest: string, agent: AgentAccess) {
     this.#format = format;
     this.#knownDigest = knownDigest;
     this.#agent = agent;

@@ -1,13 +1,13 @@
 import type { Clock } from "../../../common/async/clock.js";
 import { Listeners } from "../../../common/async/listeners.js";
 import type { Environment } from "../../../common/config/yaml/expand.js";
-import { secretValuesOf } from "../../../coordinator/api/access/private-attributes.js";
+import { secretValuesOf } from "../../../common/config/secrets/variables.js";
 import { reuseUnchanged } from "../../../common/model/discovery/catalog.js";
 import type { Catalog, CatalogCluster } from "../../../common/model/discovery/catalog.js";
 import { NO_SERVICES } from "../../../common/model/discovery/services.js";
 import type { ServiceNodes, Services } from "../../../common/model/discovery/services.js";
 import { isSameNodes } from "../wire/services.js";
-import { clustersToRender } from "../../../coordinator/deliver/delivery.js";
+import { clustersToRender } from "../../../coordinator/replica/replica.js";
 import type { ReplicatedLog } from "../../../coordinator/log/replicated-log.js";
 import type { AppliedEntry, Replica } from "../../../coordinator/replica/replica.js";
 import { clusterNodes } from "../../../coordinator/state/state.js";

@@ -2,9 +2,8 @@ import { hasRoles } from "../../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import type { ServiceNode, ServiceNodes } from "../../../common/model/discovery/services.js";
 import { ownTags } from "../../../common/model/tags.js";
-import { NO_VERDICT_GRACE_MS } from "../../../coordinator/deliver/first-round.js";
-import { networkScopeOf } from "../../../coordinator/fleet/assignment.js";
-import { placeNodesByRole } from "../../../coordinator/render/by-role.js";
+import { NO_VERDICT_GRACE_MS } from "../../../common/model/delivery.js";
+import { networkScopeOf, placeNodesByRole } from "../../../coordinator/state/nodes/traffic.js";
 import type { NodeRecord, StateView } from "../../../coordinator/state/model.js";
 import { isAssessed } from "../../../coordinator/state/state.js";
 

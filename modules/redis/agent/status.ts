@@ -1,6 +1,6 @@
-import type { AgentStatusText } from "../../../agent/module-commands.js";
+import type { AgentStatusText } from "../../../agent/module.js";
 import type { AgentStatus } from "../../../agent/status.js";
-import type { StoredFence } from "../../../agent/stored-types.js";
+import type { StoredFence } from "../../../agent/state-store.js";
 import { FENCE_CAUSE_TEXTS } from "../../../common/display/fence-text.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import { formatOutage } from "../../../common/text/duration.js";

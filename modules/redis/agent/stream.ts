@@ -1,11 +1,11 @@
-import type { HelloFields } from "../../../agent/identity.js";
-import type { AgentCore } from "../../../agent/module.js";
 import type {
+  HelloFields,
   AgentHeartbeatFields,
   AgentInbound,
   AgentStreamHooks,
-} from "../../../agent/stream/stream-hooks.js";
-import type { StreamSession } from "../../../agent/stream/stream-session.js";
+  StreamSession,
+} from "../../../agent/stream/stream-session.js";
+import type { AgentCore } from "../../../agent/module.js";
 import type { JitteredBackoff } from "../../../common/async/backoff.js";
 import type { KeyedLane } from "../../../common/async/outbox.js";
 import { nodeKey } from "../../../common/model/node.js";

@@ -5,11 +5,9 @@ import { optionalBigInt } from "../../../common/wire/values.js";
 import type { Replica } from "../../../coordinator/replica/replica.js";
 import type { FailoverRecord } from "../../../coordinator/state/failover/model.js";
 import { clusterNodes } from "../../../coordinator/state/state.js";
-import { scopedContext } from "../../../coordinator/api/access/scoped-context.js";
 import type { ControlContext, ControlHandlers } from "../../../coordinator/api/context.js";
-import { requireFeature } from "../../../coordinator/api/rpc/feature-gate.js";
-import { readNodeRef, requireNode, requireCluster } from "../../../coordinator/api/rpc/lookup.js";
-import { requesterOf, oncePerRequest } from "../../../coordinator/api/rpc/propose.js";
+import { requireFeature, requesterOf, oncePerRequest } from "../../../coordinator/api/rpc/propose.js";
+import { readNodeRef, requireNode, requireVisibleCluster } from "../../../coordinator/api/rpc/arguments.js";
 import { failoverView } from "../../../coordinator/api/views/failover.js";
 import type { FailoverManager } from "../failover/failover-manager.js";
 import type { RedisFleet } from "../failover/redis-fleet.js";
@@ -81,7 +79,7 @@ export function failoverMethods(
 
     checkFailover: async (request, { who }) => {
       await replica.readBarrier();
-      const cluster = requireCluster(scopedContext(who, context).replica.state, request.cluster);
+      const cluster = requireVisibleCluster(who, context, request.cluster);
       const { primary, wouldPromote, items } = await readiness.check(cluster);
       const guarded = fleet.guardedNodes();
       return {

@@ -5,11 +5,11 @@ import type { Registry } from "prom-client";
 import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
 import { failoverSummary } from "../../../common/display/failover-text.js";
 import type { FailoverReport } from "../../../common/model/redis/failover.js";
-import { failoverReport } from "../../../coordinator/state/failover/failover-report.js";
+import { failoverReport } from "../../../coordinator/state/failover/failover-records.js";
 import type { StateView } from "../../../coordinator/state/model.js";
 import { clusterConfig } from "../../../coordinator/state/state.js";
 import type { ControlContext } from "../../../coordinator/api/context.js";
-import { gaugesIn } from "../../../coordinator/api/http/metrics/gauges.js";
+import { gaugesIn } from "../../../common/gauges.js";
 
 /** "resumed": the same node accepts writes again. "adopted": the primary found running was accepted. */
 const KINDS = ["failover", "switchover", "resumed", "adopted"] as const;

@@ -2,7 +2,7 @@ import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { LOGIN_WARNINGS, isLoginFailure } from "../../../common/redis/login-failure.js";
 import type { NodeRecord } from "../../../coordinator/state/model.js";
 import type { ControlContext, Problem } from "../../../coordinator/api/context.js";
-import { listAddresses } from "../../../coordinator/api/status/problems/outage-problems.js";
+import { listAddresses } from "../../../common/text/name-list.js";
 
 /** Health checks whose login fails on every Redis server, or on a primary that automatic failover has to protect. */
 export function checkLoginProblems(

@@ -1,7 +1,6 @@
 /** Both ends of the calls between coordinators: relayed lease requests, and probes for the failover checklist. */
 import type { ServiceHandlers } from "../../../common/grpc/service.js";
 import { TIMING } from "../../../common/model/redis/failover-timing.js";
-import { assertIsMember } from "../../../coordinator/members/identity.js";
 import type { CoordinatorCore } from "../../../coordinator/module.js";
 import type { TierService } from "../../../proto/gen/clusterduck/v1/tier_pb.js";
 import type { FailoverManager } from "../failover/failover-manager.js";
@@ -13,7 +12,7 @@ import { decodeLease, decodeLeaseRequest, encodeLease, encodeLeaseRequest } from
 export type RedisPeerMethods = Pick<ServiceHandlers<typeof TierService>, "probeCluster" | "relayLease">;
 
 export function redisPeerMethods(
-  { config: { dataDir }, log, replica, logClock: clock }: CoordinatorCore,
+  { config: { dataDir }, membership, replica, logClock: clock }: CoordinatorCore,
   failovers: Pick<FailoverManager, "onRelayedLease">,
 ): RedisPeerMethods {
   return {
@@ -23,7 +22,7 @@ export function redisPeerMethods(
       return probeFromThisHost(cluster, { state: replica.state, dataDir, clock, signal });
     },
     relayLease: async ({ agentId, request, relayedBy }, { identity: caller }) => {
-      assertIsMember(log, caller);
+      membership.assertIsMember(caller);
       const lease =
         request &&
         (await failovers.onRelayedLease(agentId, decodeLeaseRequest(request), caller?.name ?? relayedBy));

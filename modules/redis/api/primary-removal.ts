@@ -6,12 +6,11 @@ import type { NodeRef } from "../../../common/model/node.js";
 import type { Switchover } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { FailoverManager } from "../failover/failover-manager.js";
 import { isOutOfService } from "../failover/switchover/drained-primaries.js";
-import { fencingAgentOf } from "../../../coordinator/state/agents/agents.js";
+import { fencingAgentOf, clusterConfig, clusterNodes } from "../../../coordinator/state/state.js";
 import type { NodeRecord } from "../../../coordinator/state/model.js";
 import { currentPrimary } from "../../../coordinator/state/failover/primary.js";
-import { clusterConfig, clusterNodes } from "../../../coordinator/state/state.js";
 import type { ControlContext, RemovalRequest } from "../../../coordinator/api/context.js";
-import { requireFeature } from "../../../coordinator/api/rpc/feature-gate.js";
+import { requireFeature } from "../../../coordinator/api/rpc/propose.js";
 
 /** `to` is the replica to promote. It is empty if none can take over; `problem` then gives the reason. */
 type PlannedSwitchover = Omit<Switchover, "$typeName">;

@@ -3,7 +3,7 @@ import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { FENCE_CAUSE_TEXTS } from "../../../common/display/fence-text.js";
 import { FENCE_ADDR } from "../../../common/redis/status.js";
 import { commaList } from "../../../common/text/name-list.js";
-import { isReporting } from "../../../coordinator/api/status/problems/replica-problems.js";
+import { isReporting } from "../../../coordinator/state/state.js";
 import type { FailoverManager } from "../failover/failover-manager.js";
 import { fencedPrimary } from "../failover/reports/problems.js";
 import { currentPrimary, openFenceOf, primaryRecord } from "../../../coordinator/state/failover/primary.js";

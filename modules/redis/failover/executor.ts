@@ -7,15 +7,11 @@ import { BY_ADOPTION, BY_INITIAL_PRIMARY } from "../../../common/model/redis/fai
 import type { NodeRef } from "../../../common/model/node.js";
 import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
-import type { Replica } from "../../../coordinator/replica/replica.js";
+import type { Replica, Requester } from "../../../coordinator/replica/replica.js";
 import type { ReplicatedLog } from "../../../coordinator/log/replicated-log.js";
 import { allows } from "../../../coordinator/state/features.js";
-import type {
-  ConfirmedWrites,
-  FailoverRecord,
-  ReplicationEvidence,
-} from "../../../coordinator/state/failover/model.js";
-import type { Requester } from "../../../coordinator/state/requests.js";
+import type { ConfirmedWrites } from "../../../common/model/redis/failover.js";
+import type { FailoverRecord, ReplicationEvidence } from "../../../coordinator/state/failover/model.js";
 import type { CoordinatorProber } from "../readiness/coordinator-checks.js";
 import { replicaShortfall } from "./plan/shortfall.js";
 import type { ClusterBackups } from "./datasets/cluster-backups.js";

@@ -8,7 +8,7 @@ import type { ReplicatedLog } from "../../../coordinator/log/replicated-log.js";
 import type { Command } from "../../../coordinator/state/commands.js";
 import type { FailoverRecord } from "../../../coordinator/state/failover/model.js";
 import { currentPrimary, primaryRecord } from "../../../coordinator/state/failover/primary.js";
-import type { Requester } from "../../../coordinator/state/requests.js";
+import type { Requester } from "../../../coordinator/replica/replica.js";
 import { clusterConfig } from "../../../coordinator/state/state.js";
 import type { RedisFleet } from "./redis-fleet.js";
 import { assess } from "./reports/assessment.js";

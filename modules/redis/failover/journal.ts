@@ -2,9 +2,9 @@
 import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logging/logger.js";
-import type { Replica } from "../../../coordinator/replica/replica.js";
+import type { Replica, Requester } from "../../../coordinator/replica/replica.js";
 import type { Command } from "../../../coordinator/state/commands.js";
-import { assertAccepted } from "../../../coordinator/state/context.js";
+import { assertAccepted } from "../../../coordinator/replica/replica.js";
 import { allows } from "../../../coordinator/state/features.js";
 import type {
   FailoverEnd,
@@ -12,7 +12,6 @@ import type {
   FailoverStep,
   ReplicationEvidence,
 } from "../../../coordinator/state/failover/model.js";
-import type { Requester } from "../../../coordinator/state/requests.js";
 import type { PrimaryChoice } from "./view.js";
 
 export type JournalOptions = {

@@ -1,6 +1,6 @@
 /** Derives the cooldown, the former primary and restores from a cluster's failover records. Pure. */
 import { TIMING } from "../../../common/model/redis/failover-timing.js";
-import { TERM_JUMP } from "../../../coordinator/log/storage/restore-snapshot.js";
+import { TERM_JUMP } from "../../../coordinator/log/replicated-log.js";
 import type { FailoverRecord } from "../../../coordinator/state/failover/model.js";
 import type { NodeRecord, StateView } from "../../../coordinator/state/model.js";
 import { primaryRecord } from "../../../coordinator/state/failover/primary.js";

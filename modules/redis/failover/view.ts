@@ -3,8 +3,8 @@ import type { FailoverPolicy } from "../../../common/config/schema/modules/failo
 import type { FencingReport } from "../../../common/model/redis/lease.js";
 import type { Clearance } from "../safety/gate.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
+import type { ConfirmedWrites } from "../../../common/model/redis/failover.js";
 import type {
-  ConfirmedWrites,
   FailoverRecord,
   Repair,
   ReplicationEvidence,

@@ -1,15 +1,16 @@
-import type { Schedule, ScheduledNode } from "../../../agent/checks/schedule.js";
+import type { ScheduledNode } from "../../../common/model/assignment.js";
 import type { Clock } from "../../../common/async/clock.js";
 import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { ObservationReport } from "../../../common/model/observation.js";
+import type { AgentCore } from "../../../agent/module.js";
 
 /**
  * Waits until a health check has reported a server as exited or down, which a stopping agent must not cut short. The
  * wait is limited, because a check such as a script may keep passing.
  */
 export async function awaitFailure(
-  schedule: Pick<Schedule, "latest">,
+  schedule: AgentCore["schedule"],
   { node, checks }: ScheduledNode,
   clock: Clock,
 ): Promise<void> {

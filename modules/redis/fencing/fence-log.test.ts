@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { MAX_LOGGED_FENCES } from "../../../common/model/redis/fence.js";
 import type { Activity, FencingState } from "../../../common/model/redis/lease.js";
 import { FenceLog } from "./fence-log.js";
-import type { StoredFence } from "../../../agent/stored-types.js";
+import type { StoredFence } from "../../../agent/state-store.js";
 
 const NODE = { cluster: "cache", addr: "a:1" };
 

@@ -15,7 +15,7 @@ import type { GuardedNode } from "../../../common/model/redis/lease.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../../common/model/node.js";
 import type { FenceChange } from "./fencer-runner.js";
-import type { StoredFence } from "../../../agent/stored-types.js";
+import type { StoredFence } from "../../../agent/state-store.js";
 
 type Entry = { -readonly [Key in keyof StoredFence]: StoredFence[Key] };
 

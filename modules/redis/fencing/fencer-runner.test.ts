@@ -7,7 +7,7 @@ import { aStatus } from "../../../test/support/failover-views.js";
 import { deadlineMs, startFencer, stepFencer } from "../safety/fencer.js";
 import { Beat } from "./beat.js";
 import { FencerRunner } from "./fencer-runner.js";
-import type { FencingMemory } from "../../../agent/stored-types.js";
+import type { FencingMemory } from "../../../agent/state-store.js";
 
 const LEASE_MS = 1_200;
 const LINKED = { isLinkUp: true, failsafeQueries: 1 };

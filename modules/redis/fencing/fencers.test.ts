@@ -9,7 +9,7 @@ import { LeaseSchema } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import type { RedisSocket } from "../../../common/redis/resp/connection.js";
 import { Fencers } from "./fencers.js";
-import type { FencingMemory } from "../../../agent/stored-types.js";
+import type { FencingMemory } from "../../../agent/state-store.js";
 
 /** Fencers of writable primaries, and the addresses that they are connected to. */
 function fencersOf(

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import type { ScheduledNode } from "../../../agent/checks/schedule.js";
+import type { ScheduledNode } from "../../../common/model/assignment.js";
 import type { Clock } from "../../../common/async/clock.js";
 import { Wakeup } from "../../../common/async/wakeup.js";
 import type { Logger } from "../../../common/logging/logger.js";
@@ -21,7 +21,7 @@ import type { FencingMemoryStore } from "./memory.js";
 import { RequestPacer } from "./request-pacer.js";
 import { UpstreamWatch } from "./upstream-watch.js";
 import { groupBy } from "../../../common/group-by.js";
-import type { FencingMemory } from "../../../agent/stored-types.js";
+import type { FencingMemory } from "../../../agent/state-store.js";
 
 export type FencersOptions = Pick<LocalRedisOptions, "connect" | "findProcess"> & {
   readonly clock: Clock;

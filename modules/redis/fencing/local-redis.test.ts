@@ -7,7 +7,7 @@ import type { ServerStatus } from "../../../common/redis/status.js";
 import { aStatus } from "../../../test/support/failover-views.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { LocalRedis } from "./local-redis.js";
-import type { FencingMemory } from "../../../agent/stored-types.js";
+import type { FencingMemory } from "../../../agent/state-store.js";
 
 const FENCED = aStatus({ role: "fenced", isWritableReplica: true });
 const PRIMARY = aStatus({ role: "primary" });

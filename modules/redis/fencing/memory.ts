@@ -1,4 +1,4 @@
-import type { FencingMemory } from "../../../agent/stored-types.js";
+import type { FencingMemory } from "../../../agent/state-store.js";
 
 export interface FencingMemoryStore {
   read(): FencingMemory;

@@ -5,7 +5,7 @@ import type { ServerStatus } from "../../../common/redis/status.js";
 import { aStatus } from "../../../test/support/failover-views.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { UpstreamWatch } from "./upstream-watch.js";
-import type { FencingMemory } from "../../../agent/stored-types.js";
+import type { FencingMemory } from "../../../agent/state-store.js";
 
 /** A primary's run ID, which is also its replication ID, or the error from connecting to it. */
 type Primary = string | ConnectionError;

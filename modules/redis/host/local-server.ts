@@ -1,5 +1,5 @@
 /** Finds the Redis server that `duck-agent setup` is about, and makes sure that it may join. */
-import type { ScheduledNode } from "../../../agent/checks/schedule.js";
+import type { ScheduledNode } from "../../../common/model/assignment.js";
 import { systemClock } from "../../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import { counted } from "../../../common/text/plural.js";
@@ -7,7 +7,7 @@ import { RedisDriver, driverCause } from "../client/driver.js";
 import type { InfoFields } from "../../../common/redis/info-text.js";
 import { isConnectionRefused } from "../../../common/redis/resp/connection-error.js";
 import { SAVE_ACL } from "../../../common/redis/save-hints.js";
-import { portHolders } from "../../../agent/port-holders.js";
+import { portHolders } from "../../../common/process/port-holders.js";
 
 const TIMEOUT_MS = 10_000;
 

@@ -6,7 +6,7 @@ import { systemctl, unitArgument, unitCommandOf } from "../../../common/daemon/s
 import { ClusterduckError } from "../../../common/errors.js";
 import { readProcFile } from "../../../common/system/read-or-empty.js";
 import { readPem, replaceFile } from "../../../common/tls/files.js";
-import type { HostChange } from "../../../agent/host/host-change.js";
+import type { HostChange } from "../../../agent/module.js";
 
 /** The package's removal scripts find drop-ins by this name. */
 const FILE_NAME = "clusterduck.conf";

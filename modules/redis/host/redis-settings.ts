@@ -3,7 +3,7 @@
  * restart with `appendonly yes` and no append-only file would start with an empty dataset.
  */
 import { copyFile, lchown, constants, readFile, stat } from "node:fs/promises";
-import type { ScheduledNode } from "../../../agent/checks/schedule.js";
+import type { ScheduledNode } from "../../../common/model/assignment.js";
 import { systemClock } from "../../../common/async/clock.js";
 import { ClusterduckError, causedBy, hasCode } from "../../../common/errors.js";
 import { TIMING } from "../../../common/model/redis/failover-timing.js";
@@ -13,7 +13,7 @@ import type { RedisDriver } from "../client/driver.js";
 import { endpointLoader, isSameRedisUser } from "../../../common/redis/endpoint.js";
 import { parseStatus } from "../../../common/redis/status.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
-import type { HostChange } from "../../../agent/host/host-change.js";
+import type { HostChange } from "../../../agent/module.js";
 
 type Setting = { readonly name: string; readonly from: string; readonly to: string; readonly text: string };
 

@@ -1,4 +1,4 @@
-import type { AgentRemoval, AgentRemovalContext } from "../../../agent/module-commands.js";
+import type { AgentRemoval, AgentRemovalContext } from "../../../agent/module.js";
 import { readStatus } from "../../../agent/status.js";
 import { systemClock } from "../../../common/async/clock.js";
 import type { DaemonIo } from "../../../common/daemon/command-line.js";

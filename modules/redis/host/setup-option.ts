@@ -1,6 +1,6 @@
 import { isIP } from "node:net";
 import { InvalidArgumentError } from "commander";
-import type { AgentServerSetup, AgentSetupOption } from "../../../agent/module-commands.js";
+import type { AgentServerSetup, AgentSetupOption } from "../../../agent/module.js";
 
 const REDIS_PORT = 6379;
 

@@ -1,6 +1,5 @@
-import type { HostChange } from "../../../agent/host/host-change.js";
-import type { AgentServerSetup, AgentSetupContext } from "../../../agent/module-commands.js";
-import { portHolders } from "../../../agent/port-holders.js";
+import type { HostChange, AgentServerSetup, AgentSetupContext } from "../../../agent/module.js";
+import { portHolders } from "../../../common/process/port-holders.js";
 import { canUseSystemd } from "../../../common/daemon/systemd/run-with-systemd.js";
 import { decodeScheduledNode } from "../../../common/wire/assignment.js";
 import { assertKeepsData, connectToLocalRedis } from "./local-server.js";

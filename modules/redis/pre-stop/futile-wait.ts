@@ -2,7 +2,7 @@
 import { ClusterduckError } from "../../../common/errors.js";
 import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import { majorityOf } from "../../../common/model/majority.js";
-import type { ScheduledNode } from "../../../agent/checks/schedule.js";
+import type { ScheduledNode } from "../../../common/model/assignment.js";
 import { observeRedis } from "./select-server.js";
 import type { StopContext } from "./stop-context.js";
 

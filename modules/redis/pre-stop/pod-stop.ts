@@ -2,7 +2,7 @@
  * Executes `PRE-STOP`. Unlike `duck-agent pre-stop`, it knows that all local Redis servers will stop whatever the result,
  * so it withdraws them from switchovers and keeps trying until the timeout.
  */
-import type { ScheduledNode } from "../../../agent/checks/schedule.js";
+import type { ScheduledNode } from "../../../common/model/assignment.js";
 import { backoffMs } from "../../../common/async/backoff.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { formatDuration } from "../../../common/text/duration.js";

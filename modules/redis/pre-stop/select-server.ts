@@ -1,5 +1,5 @@
 /** Finds the local Redis server that `duck-agent pre-stop` refers to. */
-import type { ScheduledNode } from "../../../agent/checks/schedule.js";
+import type { ScheduledNode } from "../../../common/model/assignment.js";
 import type { Clock } from "../../../common/async/clock.js";
 import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
 import { ClusterduckError } from "../../../common/errors.js";
@@ -9,7 +9,7 @@ import { RedisDriver, driverCause } from "../client/driver.js";
 import { isConnectionRefused } from "../../../common/redis/resp/connection-error.js";
 import { parseStatus } from "../../../common/redis/status.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
-import { portHolders } from "../../../agent/port-holders.js";
+import { portHolders } from "../../../common/process/port-holders.js";
 
 /** A server must match all fields that are set. */
 export type ServerSelector = {

@@ -1,4 +1,4 @@
-import type { ScheduledNode } from "../../../agent/checks/schedule.js";
+import type { ScheduledNode } from "../../../common/model/assignment.js";
 import type { Clock } from "../../../common/async/clock.js";
 import type { SwitchoverRequests } from "./switchover-requests.js";
 

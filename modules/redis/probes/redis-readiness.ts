@@ -1,5 +1,5 @@
 /** Decides whether the local Redis servers are ready, so that a rolling update may stop the next one. */
-import type { ScheduledNode } from "../../../agent/checks/schedule.js";
+import type { ScheduledNode } from "../../../common/model/assignment.js";
 import type { Clock } from "../../../common/async/clock.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeKey } from "../../../common/model/node.js";

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 
-import { isOlderToken } from "../../../agent/appliers/file/apply-queue.js";
+import { isOlderToken } from "../../../common/model/delivery.js";
 import type { Clock } from "../../../common/async/clock.js";
 import { formatAddress } from "../../../common/model/address.js";
 import type { FencingToken } from "../../../common/model/delivery.js";
@@ -10,10 +10,13 @@ import type { Instance, MasterGroup } from "./known-clusters.js";
 import { reachableFrom } from "./records.js";
 import type { SentinelTier } from "./records.js";
 import type { PrimariesSnapshot } from "./wire.js";
-import type { CoordinatorStream } from "../../../agent/stream/stream.js";
 import type { StoredPrimaries } from "../../../agent/state-store.js";
 
-type StreamState = Pick<CoordinatorStream, "coordinatorId" | "isConnected" | "hasLeader">;
+type StreamState = {
+  readonly coordinatorId: string;
+  readonly isConnected: boolean;
+  readonly hasLeader: boolean;
+};
 
 /** The Redis clusters as the coordinators last reported them. The view stays valid while no coordinator is reachable. */
 export class PrimariesCache {

@@ -18,7 +18,7 @@ import { KEY_EXCHANGES } from "../../../common/tls/material.js";
 import { AgentService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { HANDSHAKES_MAX, fleetHelloOf, passedReportsOf } from "./fleet-agent.js";
 import type { FleetAgent, FleetAgentsOptions, ConnectionCounts } from "./fleet-agent.js";
-import type { AgentStreamHooks } from "../../../agent/stream/stream-hooks.js";
+import type { AgentStreamHooks } from "../../../agent/stream/stream-session.js";
 import { NO_SERVICES } from "../../../common/model/discovery/services.js";
 import { decodeServices, servicesDigest } from "../../../modules/discovery/wire/services.js";
 

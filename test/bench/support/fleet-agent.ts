@@ -1,5 +1,5 @@
 /** An agent of test/bench/fleet.ts, run by agent-emulator.ts or simulated-agents.ts. */
-import type { HelloFields } from "../../../agent/identity.js";
+import type { HelloFields } from "../../../agent/stream/stream-session.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import type { ObservationReport } from "../../../common/model/observation.js";
 import type { KeyPair } from "../../../common/tls/issue.js";

@@ -7,7 +7,7 @@ import type { LogFields, Logger } from "../../../common/logging/logger.js";
 import { VERSION } from "../../../common/version.js";
 import { encodeCommand } from "../../../coordinator/state/codec.js";
 import type { Command } from "../../../coordinator/state/commands.js";
-import { failoverInProgress } from "../../../coordinator/state/failover/failovers.js";
+import { failoverInProgress } from "../../../coordinator/state/failover/failover-records.js";
 import { primaryRecord } from "../../../coordinator/state/failover/primary.js";
 import { FEATURE_LEVEL } from "../../../coordinator/state/features.js";
 import { nodeOf } from "../../support/cluster-config.js";

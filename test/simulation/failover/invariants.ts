@@ -2,8 +2,8 @@
 import type { FailoverPolicy } from "../../../common/config/schema/modules/failover-policy.js";
 import type { LeaseResponse } from "../../../common/model/redis/lease.js";
 import { primaryRecord } from "../../../coordinator/state/failover/primary.js";
-import { failoverInProgress } from "../../../coordinator/state/failover/failovers.js";
 import { must } from "../../support/violation.js";
+import { failoverInProgress } from "../../../coordinator/state/failover/failover-records.js";
 import { Exemptions } from "./exemptions.js";
 import { FencingRules } from "./fencing-rules.js";
 import type { SimulatedInstallation } from "./installation.js";

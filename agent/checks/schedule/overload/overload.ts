@@ -1,5 +1,5 @@
 import { ABSTAIN_LEVEL } from "../../../../common/model/assignment.js";
-import type { ObserverOverload } from "../../schedule.js";
+import type { ObserverOverload } from "../../../../common/model/assignment.js";
 
 /** The highest level that load alone can cause. It extends timeouts fourfold, which covers any local delay. */
 const BUSY_LEVEL_MAX = 3;

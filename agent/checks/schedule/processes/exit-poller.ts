@@ -1,6 +1,6 @@
 import { closeSync, openSync, readSync } from "node:fs";
 import { tryOr } from "../../../../common/errors.js";
-import { hasClosedFiles, type ProcessIdentity } from "./proc-pid.js";
+import { hasClosedFiles, type ProcessIdentity } from "../../../../common/process/proc-pid.js";
 
 /** With more processes, polls are skipped in proportion, so that the CPU time stops growing. */
 const PROCESSES_PER_POLL = 32;

@@ -12,8 +12,13 @@ import {
   socketOwnerOf,
   type ListenSocket,
   type ListenerMatch,
-} from "./proc-net.js";
-import { findOpaqueProcesses, findSocketHolders, hasExited, type ProcessIdentity } from "./proc-pid.js";
+} from "../../../../common/process/proc-net.js";
+import {
+  findOpaqueProcesses,
+  findSocketHolders,
+  hasExited,
+  type ProcessIdentity,
+} from "../../../../common/process/proc-pid.js";
 
 export type ProcessEvidence = {
   /**

@@ -3,7 +3,7 @@ import type { Histogram, Registry } from "prom-client";
 
 import { LATENCY_BOUNDS_MS } from "../../../measurements/cluster-measurements.js";
 import type { ControlContext } from "../../context.js";
-import { gaugesIn } from "./gauges.js";
+import { gaugesIn } from "../../../../common/gauges.js";
 
 const LATENCY = "clusterduck_check_latency_seconds";
 

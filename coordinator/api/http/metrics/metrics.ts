@@ -7,7 +7,7 @@ import { isActive } from "../../../state/state.js";
 import type { AppliedEntry } from "../../../replica/replica.js";
 import { quorumStatusOf } from "../../../members/health/tier-health.js";
 import type { ControlContext } from "../../context.js";
-import { gaugesIn, METRIC_PREFIX } from "./gauges.js";
+import { gaugesIn, METRIC_PREFIX } from "../../../../common/gauges.js";
 import { addMeasurementMetrics } from "./measurement-metrics.js";
 
 const NODE_STATES = ["healthy", "degraded", "down", "unknown"] as const;

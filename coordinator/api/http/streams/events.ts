@@ -9,11 +9,9 @@ import { nextTurn } from "../../../../common/async/next-turn.js";
 import { DAY_MS } from "../../../../common/text/duration.js";
 import type { EventRecord } from "../../../state/model.js";
 import type { CredentialWatcher } from "../../access/credential-watcher.js";
-import { scopedContext } from "../../access/scoped-context.js";
 import type { ControlContext } from "../../context.js";
 import { assertEventsRetained, eventsAfter, firstEventBatch } from "../../events/event-cursor.js";
 import { nodeTimelinesOf } from "../../status/history.js";
-import { requireCluster } from "../../rpc/lookup.js";
 import { changeMessagesOf } from "./change-message.js";
 import type { EventSubscription } from "./change-message.js";
 import { openEventStream, wantsStream } from "./server-sent-events.js";
@@ -22,6 +20,7 @@ import type { EventFeedOptions } from "./event-feed.js";
 import { freshnessHeaders } from "../freshness-headers.js";
 import { unknownParameter } from "../parse-request.js";
 import { sendProblem } from "../problem-details.js";
+import { requireVisibleCluster } from "../../rpc/arguments.js";
 
 type Query = Readonly<Record<string, string | readonly string[] | undefined>>;
 
@@ -102,18 +101,13 @@ async function serializeChanges(
 }
 
 /** Builds a subscription from the query. @throws ClusterduckError NOT_FOUND, INVALID_ARGUMENT */
-export function readSubscription(
-  { cluster = "", type = [] }: Query,
-  context: ControlContext,
-  grant: Grant,
-): EventSubscription {
-  if (typeof cluster !== "string")
-    throw invalidArgument(`cluster ${JSON.stringify(cluster)}`, "one cluster name");
-  if (cluster !== "") requireCluster(scopedContext(grant, context).replica.state, cluster);
+function readSubscription(query: Query, context: ControlContext, grant: Grant): EventSubscription {
+  const cluster = readClusterParameter(query);
+  if (cluster !== "") requireVisibleCluster(grant, context, cluster);
   const { role, clusters } = grant;
   return {
     cluster,
-    types: [type].flat().map(parseEventType).sort(),
+    types: [query["type"] ?? []].flat().map(parseEventType).sort(),
     role: role === "operator" ? "viewer" : role,
     clusters,
   };
@@ -123,6 +117,12 @@ export function readSubscription(
 export function assertKnownParameters(query: Query, names: readonly string[]): void {
   const unknownName = Object.keys(query).find((name) => !names.includes(name));
   if (unknownName !== undefined) throw unknownParameter(unknownName, names);
+}
+
+/** Empty if the query names no cluster. @throws ClusterduckError INVALID_ARGUMENT */
+export function readClusterParameter({ cluster = "" }: Query): string {
+  if (typeof cluster === "string") return cluster;
+  throw invalidArgument(`cluster ${JSON.stringify(cluster)}`, "one cluster name");
 }
 
 function readSince(input: string | readonly string[]): EventPosition {

@@ -6,17 +6,9 @@ import { nodeKey } from "../../../../common/model/node.js";
 import type { NodeRef } from "../../../../common/model/node.js";
 import { commaList } from "../../../../common/text/name-list.js";
 import { counted } from "../../../../common/text/plural.js";
-import type { BalancerSyncStatus } from "../../../deliver/sync-status.js";
-import type { DeclarationEffects } from "../../../fleet/declarations.js";
 import type { NodeRecord, StateView } from "../../../state/model.js";
 import { clusterNodes, isActive } from "../../../state/state.js";
-
-export type ConfigPreview = DeclarationEffects & {
-  readonly before: StateView;
-  /** The state right after the commit, before the agents' declarations are applied again. */
-  readonly after: StateView;
-  readonly balancers: readonly BalancerSyncStatus[];
-};
+import type { ConfigPreview } from "../../context.js";
 
 const NODES_SHOWN = 8;
 

@@ -17,7 +17,7 @@ import type {
 } from "../../../../proto/gen/clusterduck/v1/control_pb.js";
 import { previewCommand } from "../../../state/machine.js";
 import { quoteList } from "../../../state/state.js";
-import type { Requester } from "../../../state/requests.js";
+import type { Requester } from "../../../replica/replica.js";
 import { ensureTierSecret } from "../../../members/credentials/tier-secret.js";
 import { validateModules } from "./validate-modules.js";
 import { clusterSummary, configEffectsOf } from "./config-effects.js";
@@ -29,9 +29,9 @@ import {
   parseNamedConfig,
 } from "./config-history-methods.js";
 import type { ControlContext, ControlHandlers } from "../../context.js";
-import { requireConfigFeatures, requireFeature } from "../../rpc/feature-gate.js";
-import { requesterOf, oncePerRequest, proposeFor } from "../../rpc/propose.js";
-import { readReason } from "../../rpc/reason-and-expiry.js";
+import { requireConfigFeatures } from "../../rpc/feature-gate.js";
+import { requireFeature, requesterOf, oncePerRequest, proposeFor } from "../../rpc/propose.js";
+import { readReason } from "../../rpc/arguments.js";
 
 /** The control methods that read and apply the replicated configuration. */
 export function configMethods(context: ControlContext): ControlHandlers<"getConfig" | "applyConfig"> {

@@ -5,7 +5,7 @@ import {
   moduleUsesIn,
 } from "../../../../common/extension/validate-uses.js";
 import type { ControlContext } from "../../context.js";
-import { requireFeature } from "../../rpc/feature-gate.js";
+import { requireFeature } from "../../rpc/propose.js";
 
 /**
  * Lets the extension modules on this host validate their options in a new configuration. Unchanged uses are skipped, so

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { summarizeCheckedRoles } from "../../../../modules/restart/checked-roles.js";
 import { ALL_WELL, ScriptedRestart } from "../../../../test/support/scripted-restart.js";
 import { ScriptedState } from "../../../../test/support/scripted-state.js";
-import { placeNodesByRole } from "../../../render/by-role.js";
+import { placeNodesByRole } from "../../../state/nodes/traffic.js";
 import { clusterAvailability } from "../../../state/availability/status.js";
 import { clusterNodes } from "../../../state/state.js";
 import { affectedClusters, openIncidents } from "../../../state/triggers/incidents.js";

@@ -13,7 +13,8 @@ import { heldStateOf, isActive, nodeCounts, sparesMissing } from "../../../state
 import { checkedRoleProblems } from "./checked-role-problems.js";
 import { consequenceOfState } from "../consequences.js";
 import type { ControlContext, Problem } from "../../context.js";
-import { listAddresses, outageProblemsOf, splitBrainProblems } from "./outage-problems.js";
+import { listAddresses } from "../../../../common/text/name-list.js";
+import { outageProblemsOf, splitBrainProblems } from "./outage-problems.js";
 import { rotationReasonText } from "../rotation-text.js";
 import { replicaProblems } from "./replica-problems.js";
 import { unconfirmedNodeProblems } from "./unobserved-problems.js";

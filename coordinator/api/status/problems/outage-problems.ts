@@ -1,14 +1,12 @@
 /** Clusters that have no node in rotation, or several primaries. No hint here may lead to split brain. */
 import { CLUSTER_TYPES } from "../../../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../../../common/config/schema/cluster.js";
-import { commaList } from "../../../../common/text/name-list.js";
+import { listAddresses } from "../../../../common/text/name-list.js";
 import type { NodeRecord } from "../../../state/model.js";
 import { isActive, isAssessed } from "../../../state/state.js";
 import type { ControlContext, Problem } from "../../context.js";
 import { effectiveRotationOf, getsTraffic, routedRole } from "../effective-rotation.js";
 import { isInSwitchoverGap } from "../switchover-gap.js";
-
-const LISTED_NODES_MAX = 3;
 
 /** Reports a cluster that has no node in rotation. */
 export function outageProblemsOf(
@@ -82,11 +80,4 @@ export function splitBrainProblems(
   const message = `Split brain: ${primaries.length} nodes are primaries (${listAddresses(primaries)}). Writes to one never reach the others`;
   const hint = `Stop the traffic to all but one, which keeps their data: duckctl nodes disable ${name} ADDR. When you have copied what you need, make each a replica with REPLICAOF, which erases its data, and enable it again`;
   return [{ severity: "error", subject: `cluster ${name}`, message, hint }];
-}
-
-export function listAddresses(nodes: readonly NodeRecord[]): string {
-  return commaList(
-    nodes.map(({ addr }) => addr),
-    LISTED_NODES_MAX,
-  );
 }

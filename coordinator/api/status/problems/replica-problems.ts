@@ -2,6 +2,7 @@ import { nodeKey } from "../../../../common/model/node.js";
 import type { NodeRecord } from "../../../state/model.js";
 import type { ControlContext, Problem } from "../../context.js";
 import { roleAnomalyOf } from "../role-anomaly.js";
+import { isReporting } from "../../../state/state.js";
 
 /** Replicas that do not replicate directly from the primary. A failover would skip them. */
 export function replicaProblems(nodes: readonly NodeRecord[], context: ControlContext): Problem[] {
@@ -12,9 +13,4 @@ export function replicaProblems(nodes: readonly NodeRecord[], context: ControlCo
     const hint = `If it does not belong to this cluster: duckctl nodes remove ${node.cluster} ${node.addr}. Otherwise attach it to the primary, which erases any data that the primary lacks: ${anomaly.remedy}`;
     return [{ severity: "warning", subject: `node ${nodeKey(node)}`, message, hint }];
   });
-}
-
-/** The facts of any other node are from before it failed or its observers left. */
-export function isReporting({ state }: NodeRecord): boolean {
-  return state === "healthy" || state === "degraded";
 }

@@ -5,7 +5,7 @@ import { sharedErrorsConditions } from "../../../state/tier/conditions.js";
 import type { ControlContext, Problem } from "../../context.js";
 import { outlierHandlingText } from "../../views/request-failures.js";
 import { sinceField } from "../since-field.js";
-import { listAddresses } from "./outage-problems.js";
+import { listAddresses } from "../../../../common/text/name-list.js";
 
 /** Reports requests that fail on nodes that pass their checks. */
 export function requestProblems(context: ControlContext): Problem[] {

@@ -4,11 +4,10 @@
  */
 import { formatCause } from "../../../../common/display/cause-text.js";
 import { groupBy } from "../../../../common/group-by.js";
-import { commaList } from "../../../../common/text/name-list.js";
+import { commaList, listAddresses } from "../../../../common/text/name-list.js";
 import { counted } from "../../../../common/text/plural.js";
 import type { NodeRecord } from "../../../state/model.js";
 import type { ControlContext, Problem } from "../../context.js";
-import { listAddresses } from "./outage-problems.js";
 
 const LISTED_NAMES_MAX = 3;
 

@@ -2,7 +2,7 @@
  * Clients that connect to a former primary after it has closed its connections, because a Sentinel port, DNS or a proxy
  * was behind. Many of them look for the primary only when their connection closes.
  */
-import { isWriteCommand } from "../../../../agent/checks/redis/write-pause.js";
+import { isWriteCommand } from "../../../../common/redis/write-commands.js";
 import type { Clock } from "../../../../common/async/clock.js";
 import { basicOptions } from "../../../../common/config/checks/basic.js";
 import type { CheckConfig } from "../../../../common/config/checks/index.js";
@@ -14,7 +14,7 @@ import type { InfoFields } from "../../../../common/redis/info-text.js";
 import { parseStatus } from "../../../../common/redis/status.js";
 import type { ServerStatus } from "../../../../common/redis/status.js";
 import type { Replica } from "../../../../coordinator/replica/replica.js";
-import { failoverInProgress } from "../../../../coordinator/state/failover/failovers.js";
+import { failoverInProgress } from "../../../../coordinator/state/failover/failover-records.js";
 import { clusterConfig } from "../../../../coordinator/state/state.js";
 import { RedisDriver } from "../../client/driver.js";
 import { anyServerAt } from "../view.js";

@@ -9,10 +9,9 @@ import type { BackupProgress, BackupState, DatasetOrder } from "../../../../comm
 import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import { BackupQueue } from "../../backup/backup-queue.js";
 import type { Replica } from "../../../../coordinator/replica/replica.js";
-import { knownAgentOf } from "../../../../coordinator/state/agents/agents.js";
+import { knownAgentOf, clusterConfig } from "../../../../coordinator/state/state.js";
 import { allows } from "../../../../coordinator/state/features.js";
 import type { DatasetBackup } from "../../../../coordinator/state/failover/model.js";
-import { clusterConfig } from "../../../../coordinator/state/state.js";
 import type { RedisFleet } from "../redis-fleet.js";
 
 type BackupHost = Pick<DatasetBackup, "coordinator" | "agent">;

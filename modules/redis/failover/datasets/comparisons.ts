@@ -3,7 +3,7 @@ import { withAnySignal } from "../../../../common/async/any-signal.js";
 import { backoffMs } from "../../../../common/async/backoff.js";
 import { messageOf } from "../../../../common/errors.js";
 import { datasetId } from "../../../../common/redis/status.js";
-import { ipRoutesOf } from "../../../../coordinator/state/failover/routes.js";
+import { ipRoutesOf } from "../../../../coordinator/state/failover/policy.js";
 import { DATASET_BACKOFF } from "./cluster-backups.js";
 import type { ClusterBackupsOptions } from "./cluster-backups.js";
 import { pairId } from "./confirmed-writes.js";

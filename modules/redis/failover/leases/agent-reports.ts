@@ -4,9 +4,9 @@ import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import type { GuardedNode } from "../../../../common/model/redis/lease.js";
 import { nodeKey } from "../../../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../../../common/model/node.js";
-import { AGENT_GRACE_MS } from "../../../../coordinator/decide/housekeeping.js";
+import { AGENT_GRACE_MS } from "../../../../common/model/lost-agents.js";
 import type { Replica } from "../../../../coordinator/replica/replica.js";
-import { fencingAgentOf, knownAgentOf } from "../../../../coordinator/state/agents/agents.js";
+import { fencingAgentOf, knownAgentOf } from "../../../../coordinator/state/state.js";
 import { primaryRecord } from "../../../../coordinator/state/failover/primary.js";
 import type { AgentView } from "../view.js";
 

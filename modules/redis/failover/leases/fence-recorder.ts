@@ -7,7 +7,7 @@ import type { FenceBatch, FenceReceipt, LoggedFence } from "../../../../common/m
 import { nodeKey } from "../../../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../../../common/model/node.js";
 import type { Replica } from "../../../../coordinator/replica/replica.js";
-import { failoverInProgress } from "../../../../coordinator/state/failover/failovers.js";
+import { failoverInProgress } from "../../../../coordinator/state/failover/failover-records.js";
 import { currentPrimary, isOpenFence } from "../../../../coordinator/state/failover/primary.js";
 import { allows } from "../../../../coordinator/state/features.js";
 import { groupBy } from "../../../../common/group-by.js";

@@ -18,7 +18,7 @@ import { nodeKey } from "../../../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../../../common/model/node.js";
 import type { ReplicatedLog } from "../../../../coordinator/log/replicated-log.js";
 import type { Replica } from "../../../../coordinator/replica/replica.js";
-import { failoverInProgress } from "../../../../coordinator/state/failover/failovers.js";
+import { failoverInProgress } from "../../../../coordinator/state/failover/failover-records.js";
 import { failoverPolicyOf } from "../../../../coordinator/state/failover/policy.js";
 import { isObserved, primaryRecord } from "../../../../coordinator/state/failover/primary.js";
 import { allows } from "../../../../coordinator/state/features.js";

@@ -3,7 +3,7 @@ import { BY_OBSERVATION } from "../../../../common/model/redis/failover.js";
 import type { NodeRef } from "../../../../common/model/node.js";
 import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import type { Replica } from "../../../../coordinator/replica/replica.js";
-import { isNewPrediction, openDecision } from "../../../../coordinator/state/failover/predictions.js";
+import { isNewPrediction, openDecision } from "../../../../coordinator/state/failover/failover-records.js";
 import { clusterConfig } from "../../../../coordinator/state/state.js";
 import type { Journal } from "../journal.js";
 import { isSeenServing, isServing } from "../plan/primary-health.js";

@@ -1,7 +1,7 @@
 /** Asks `plan()` what it would do now if the cluster had `failover: auto`. Pure. */
 import { FENCE_CAUSE_TEXTS } from "../../../../common/display/fence-text.js";
 import { BY_AUTO_FAILOVER } from "../../../../common/model/redis/failover.js";
-import type { NewPrediction } from "../../../../coordinator/state/failover/predictions.js";
+import type { NewPrediction } from "../../../../coordinator/state/failover/model.js";
 import { plan } from "../plan/plan.js";
 import { hasRestarted, isServing } from "../plan/primary-health.js";
 import { isLive, serverAt } from "../view.js";

@@ -2,7 +2,7 @@
 import type { DatasetComparison, DatasetOrder } from "../../../../common/model/redis/backup.js";
 import { divergedBytes, hasEpoch } from "../../safety/history.js";
 import { datasetId } from "../../../../common/redis/status.js";
-import { ipRoutesOf } from "../../../../coordinator/state/failover/routes.js";
+import { ipRoutesOf } from "../../../../coordinator/state/failover/policy.js";
 import { hasFreshReport } from "./primary-health.js";
 import { isLive } from "../view.js";
 import type { ClusterView, LiveServer, ServerView } from "../view.js";

@@ -12,7 +12,7 @@ import {
   withTerms,
 } from "../../../../test/support/failover-views.js";
 import { nodeRecord } from "../../../../test/support/fake-replica.js";
-import { ipRoutesOf } from "../../../../coordinator/state/failover/routes.js";
+import { ipRoutesOf } from "../../../../coordinator/state/failover/policy.js";
 import { unguardedIdentityFailure } from "../identity.js";
 import { takeoverObjection } from "../leases/lease-terms.js";
 import { plan } from "./plan.js";

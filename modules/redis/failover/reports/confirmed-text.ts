@@ -6,7 +6,7 @@ import { formatUtcTime } from "../../../../common/text/time-format.js";
 import { remembers } from "../../safety/confirmed.js";
 import type { Proof, Unproven } from "../../safety/confirmed.js";
 import { positionIn } from "../../safety/history.js";
-import type { ConfirmedWrites } from "../../../../coordinator/state/failover/model.js";
+import type { ConfirmedWrites } from "../../../../common/model/redis/failover.js";
 import { hasWholeAof } from "../plan/shortfall.js";
 import { confirmationFacts } from "../datasets/confirmed-writes.js";
 import { hasProcessExited, hasRestarted } from "../plan/primary-health.js";

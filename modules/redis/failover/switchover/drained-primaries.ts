@@ -5,7 +5,7 @@ import type { NodeKey, NodeRef } from "../../../../common/model/node.js";
 import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import type { Replica } from "../../../../coordinator/replica/replica.js";
 import type { ReplicatedLog } from "../../../../coordinator/log/replicated-log.js";
-import { pendingSwitchovers } from "../../../../coordinator/state/agents/host-drains.js";
+import { pendingSwitchovers } from "../../../../coordinator/state/state.js";
 import type { StateView } from "../../../../coordinator/state/model.js";
 
 export type DrainedPrimariesOptions = {

@@ -8,7 +8,7 @@ import type { NodeRef } from "../../../../common/model/node.js";
 import { PromoteNodeRequestSchema } from "../../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ControlService } from "../../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { SentinelOperations } from "../admin-commands.js";
-import { failoverInProgress } from "../../../../coordinator/state/failover/failovers.js";
+import { failoverInProgress } from "../../../../coordinator/state/failover/failover-records.js";
 import type { StateView } from "../../../../coordinator/state/model.js";
 import { clusterNodes, heldStateOf, quoteList } from "../../../../coordinator/state/state.js";
 

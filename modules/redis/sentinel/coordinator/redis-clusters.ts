@@ -7,22 +7,21 @@ import { nodeKey } from "../../../../common/model/node.js";
 import type { PrimariesSchema } from "../../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { KnownClusters } from "../known-clusters.js";
 import { encodePrimaries } from "../wire.js";
-import type { DecisionLoop } from "../../../../coordinator/decide/loop/decision-loop.js";
 import type { ReplicatedLog } from "../../../../coordinator/log/replicated-log.js";
-import type { OwnIdentity } from "../../../../coordinator/members/identity.js";
 import type { Replica } from "../../../../coordinator/replica/replica.js";
 import { clusterConfig, clusterNodes } from "../../../../coordinator/state/state.js";
 import { masterGroups } from "./master-groups.js";
 import { sentinelsOf } from "./sentinel-peers.js";
 import { serverReport, updateReport } from "./server-reports.js";
 import type { ServerReport } from "./server-reports.js";
-import { clustersChangedBy } from "../../../../coordinator/state/failover/changed-clusters.js";
+import { clustersChangedBy } from "./changed-clusters.js";
 import type { NodeRef } from "../../../../common/model/node.js";
+import type { CoordinatorCore } from "../../../../coordinator/module.js";
 
 type Options = {
   readonly replica: Pick<Replica, "state" | "onApplied" | "onReplaced">;
   /** The source of health check results. */
-  readonly decisions: Pick<DecisionLoop, "repliesOf">;
+  readonly decisions: Pick<CoordinatorCore["decisions"], "repliesOf">;
   readonly clock: Clock;
 };
 
@@ -117,7 +116,7 @@ export function primariesSource(options: {
   readonly clusters: RedisClusters;
   readonly replica: Pick<Replica, "state" | "onApplied">;
   readonly log: Pick<ReplicatedLog, "members" | "onLeadership">;
-  readonly identity: OwnIdentity;
+  readonly identity: CoordinatorCore["identity"];
   readonly clock: Clock;
 }): PrimariesSource {
   const { clusters, replica, log, identity, clock } = options;

@@ -3,10 +3,9 @@ import type { Closers } from "../../../../common/async/closers.js";
 import { openFilesMax } from "../../../../common/net/connection-limit.js";
 import { localAddresses } from "../../../../common/net/host-identity.js";
 import { isLoopbackHost } from "../../../../common/net/loopback.js";
-import { auditCallerOf } from "../../../../coordinator/api/access/audit-notes.js";
-import { mayAccessCluster } from "../../../../coordinator/fleet/declaration-rules.js";
-import { AgentTopic } from "../../../../coordinator/fleet/topic.js";
-import { advertisedAddress } from "../../../../coordinator/members/addresses.js";
+import { mayAccessCluster } from "../../../../coordinator/fleet/fleet.js";
+import { AgentTopic } from "../../../../common/async/topic.js";
+import { advertisedAddress } from "../../../../common/net/advertised-address.js";
 import type { ObservedProblem } from "../../../../coordinator/members/health/tier-health.js";
 import type { ControlAccess, CoordinatorCore, CoordinatorHooks } from "../../../../coordinator/module.js";
 import { PrimariesSchema } from "../../../../proto/gen/clusterduck/v1/agent_pb.js";
@@ -66,7 +65,7 @@ function fullPortProblems(subject: string, reachedLimit = 0): readonly ObservedP
 async function serveSentinel(
   core: CoordinatorCore,
   { clusters, capacity }: { readonly clusters: RedisClusters; readonly capacity: PortCapacity },
-  { control, notes }: ControlAccess,
+  { control, audit }: ControlAccess,
   closers: Closers,
 ): Promise<string> {
   const { sentinel: config, advertise } = core.config;
@@ -82,7 +81,7 @@ async function serveSentinel(
     operations: sentinelOperations({
       state: replica.state,
       control,
-      audit: (caller, what, why) => notes.add({ by: auditCallerOf(caller), what, why, isRefused: false }),
+      audit,
       checkNow: (nodes) => decisions.checkNow(nodes),
     }),
   });

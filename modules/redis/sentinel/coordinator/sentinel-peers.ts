@@ -2,14 +2,16 @@ import { parseAddress } from "../../../../common/model/address.js";
 import { reachableFrom } from "../records.js";
 import type { SentinelPeer, SentinelTier } from "../records.js";
 import type { ReplicatedLog } from "../../../../coordinator/log/replicated-log.js";
-import type { RunningMember } from "../../../../coordinator/members/identity.js";
 import { quorumStatusOf } from "../../../../coordinator/members/health/tier-health.js";
-import type { TierWatch } from "../../../../coordinator/members/health/tier-watch.js";
 import { currentMembers } from "../../../../coordinator/state/features.js";
 import type { StateView } from "../../../../coordinator/state/model.js";
+import type { CoordinatorCore } from "../../../../coordinator/module.js";
+import type { MemberRecord } from "../../../../coordinator/state/tier/model.js";
+
+type Coordinator = Pick<MemberRecord, "id" | "networkIdentity" | "sentinelAddress">;
 
 /** The coordinators that serve the Sentinel protocol. */
-export function sentinelsOf(state: Pick<StateView, "members">, self: RunningMember): readonly SentinelPeer[] {
+export function sentinelsOf(state: Pick<StateView, "members">, self: Coordinator): readonly SentinelPeer[] {
   const others = currentMembers(state.members).filter(({ id }) => id !== self.id);
   return [self, ...others].flatMap(({ id, networkIdentity, sentinelAddress }) => {
     const address = sentinelAddress === undefined ? null : parseAddress(sentinelAddress);
@@ -19,10 +21,10 @@ export function sentinelsOf(state: Pick<StateView, "members">, self: RunningMemb
 
 /** The coordinators as Sentinels, as seen from this one. */
 export function sentinelTierOf(options: {
-  readonly self: RunningMember;
+  readonly self: Coordinator;
   readonly state: Pick<StateView, "members">;
   readonly log: Pick<ReplicatedLog, "leadership">;
-  readonly watch: Pick<TierWatch, "members">;
+  readonly watch: CoordinatorCore["watch"];
 }): SentinelTier {
   const { self, state, log, watch } = options;
   const members = watch.members();

@@ -5,7 +5,7 @@ import { FENCE_ADDR } from "../../../../common/redis/status.js";
 import { nodeKey } from "../../../../common/model/node.js";
 import { encodeCommand } from "../../../../coordinator/state/codec.js";
 import { BY_AUTO_FAILOVER } from "../../../../common/model/redis/failover.js";
-import { failoverInProgress } from "../../../../coordinator/state/failover/failovers.js";
+import { failoverInProgress } from "../../../../coordinator/state/failover/failover-records.js";
 import { primaryRecord } from "../../../../coordinator/state/failover/primary.js";
 import { effort } from "../../../support/effort.js";
 import type { SimulatedRedis } from "../redis.js";

@@ -1,5 +1,5 @@
-import type { Command } from "../commands.js";
-import type { StateView } from "../model.js";
+import type { Command } from "../../../../coordinator/state/commands.js";
+import type { StateView } from "../../../../coordinator/state/model.js";
 
 /**
  * The only clusters whose nodes or failover records an applied command has changed. Null if it may have changed any. A

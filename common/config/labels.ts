@@ -1,11 +1,11 @@
 /** Reads the labels of containers and file targets by the rules of the configuration file. */
 import type * as z from "zod";
-import { coerceAttributes, validateNodeAttributes } from "../../common/config/node-attributes.js";
-import { validateTags } from "../../common/config/schema/tags.js";
-import { FORBIDDEN_KEY } from "../../common/config/yaml/nodes.js";
-import { ClusterduckError } from "../../common/errors.js";
-import type { NodeAttributes } from "../../common/model/node.js";
-import { truncate } from "../../common/text/truncate.js";
+import { coerceAttributes, validateNodeAttributes } from "./node-attributes.js";
+import { validateTags } from "./schema/tags.js";
+import { FORBIDDEN_KEY } from "./yaml/nodes.js";
+import { ClusterduckError } from "../errors.js";
+import type { NodeAttributes } from "../model/node.js";
+import { truncate } from "../text/truncate.js";
 
 export type LabelValues = Readonly<Record<string, string>>;
 

@@ -3,7 +3,7 @@
  * Traefik ignores the case of option names. Source: pkg/provider/docker and pkg/provider/consulcatalog in Traefik.
  */
 import type { SourceProblem } from "../../common/model/source-problem.js";
-import type { LabelValues } from "./labels.js";
+import type { LabelValues } from "../../common/config/labels.js";
 
 export type TraefikContext = {
   /** The name that the Docker provider would give to the container's service if its labels define none. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { endianness } from "node:os";
 import { test } from "node:test";
-import { parseAddress } from "../../../../common/model/address.js";
+import { parseAddress } from "../model/address.js";
 import { matchesListener, listenerMatchOf, parseTcpListeners, parseUnixListeners } from "./proc-net.js";
 import { parseStat } from "./proc-pid.js";
 

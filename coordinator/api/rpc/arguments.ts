@@ -1,16 +1,24 @@
-/** Looks up the objects that requests name. A NOT_FOUND error lists or suggests the existing names. */
+/** Validates a request's arguments, and looks up the objects that they name. NOT_FOUND lists or suggests existing names. */
 import { closestMatch } from "../../../common/config/problems/suggest.js";
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { compareText } from "../../../common/text/compare-text.js";
-import { ClusterduckError } from "../../../common/errors.js";
+import { ClusterduckError, invalidArgument } from "../../../common/errors.js";
 import { canonicalAddress, nodeAddress } from "../../../common/model/address.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import { commaList } from "../../../common/text/name-list.js";
+import { DEFAULT_DRAIN_TIMEOUT_MS } from "../../../common/model/restart.js";
+import { DAY_MS, formatDuration } from "../../../common/text/duration.js";
+import type { Grant } from "../../../common/auth/roles.js";
 import type { NodeRecord, StateView } from "../../state/model.js";
 import { clusterConfig, clusterNodes } from "../../state/state.js";
+import type { StartRestartRequest } from "../../../proto/gen/clusterduck/v1/control_pb.js";
+import { scopedContext } from "../access/scoped-context.js";
+import type { ControlContext } from "../context.js";
 
 const NAMES_SHOWN = 5;
+const DURATION_MAX_MS = 366 * 86_400_000;
+const REASON_MAX_CHARS = 500;
 
 export function requireCluster(state: StateView, name: string): ClusterConfig {
   const cluster = clusterConfig(state, name);
@@ -20,6 +28,11 @@ export function requireCluster(state: StateView, name: string): ClusterConfig {
     `No cluster ${JSON.stringify(name)}: ${alternatives(name, Object.keys(state.config.value.clusters), "cluster")}`,
     { hint: "duckctl clusters list" },
   );
+}
+
+/** Like `requireCluster`, but only the clusters that the caller may see exist, also in the error's suggestions. */
+export function requireVisibleCluster(grant: Grant, context: ControlContext, name: string): ClusterConfig {
+  return requireCluster(scopedContext(grant, context).replica.state, name);
 }
 
 /** The filter of a list request: an empty name matches every cluster. @throws ClusterduckError NOT_FOUND */
@@ -105,6 +118,31 @@ export function requireBalancer(state: StateView, name: string): void {
     `No load balancer ${JSON.stringify(name)}: ${alternatives(name, Object.keys(balancers), "load balancer")}`,
     { hint: "duckctl balancers list" },
   );
+}
+
+/** Validates the operator's reason for a change. @throws ClusterduckError INVALID_ARGUMENT */
+export function readReason({ reason }: { readonly reason: string }): string {
+  if (reason.length <= REASON_MAX_CHARS && !/\p{Cc}/u.test(reason)) return reason;
+  throw invalidArgument("reason", `one line of at most ${REASON_MAX_CHARS} characters`);
+}
+
+/** The expiry in Unix milliseconds, or null for a duration of 0. @throws ClusterduckError INVALID_ARGUMENT */
+export function readExpiry({ durationMs }: { readonly durationMs: number }, nowMs: number): number | null {
+  if (durationMs >= 0 && durationMs <= DURATION_MAX_MS)
+    return durationMs === 0 ? null : Math.round(nowMs + durationMs);
+  throw invalidArgument(`duration ${durationMs} ms`, "0 to 1 year");
+}
+
+/** @throws ClusterduckError INVALID_ARGUMENT */
+export function readDrainTimeout({ drainTimeoutMs }: Pick<StartRestartRequest, "drainTimeoutMs">): number {
+  return readTimeout("drain timeout", drainTimeoutMs ?? DEFAULT_DRAIN_TIMEOUT_MS, 0);
+}
+
+/** @throws ClusterduckError INVALID_ARGUMENT */
+export function readTimeout(name: string, timeoutMs: number, minSeconds: number): number {
+  if (timeoutMs >= minSeconds * 1_000 && timeoutMs <= DAY_MS) return Math.round(timeoutMs);
+  const given = Number.isFinite(timeoutMs) ? formatDuration(timeoutMs) : timeoutMs;
+  throw invalidArgument(`${name} ${given}`, `${minSeconds}s to 24h`);
 }
 
 function alternatives(wanted: string, names: readonly string[], noun: string): string {

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { hasCode, tryOr } from "../../../../common/errors.js";
+import { hasCode, tryOr } from "../errors.js";
 
 /** Identifies a process even if its PID is reused later. */
 export type ProcessIdentity = {

@@ -3,8 +3,8 @@ import { isIPv4, isIPv6 } from "node:net";
 import { endianness } from "node:os";
 import { isDeepStrictEqual } from "node:util";
 import ipaddr from "ipaddr.js";
-import { tryOr } from "../../../../common/errors.js";
-import type { Address } from "../../../../common/model/address.js";
+import { tryOr } from "../errors.js";
+import type { Address } from "../model/address.js";
 
 /** A listening socket in this network namespace, as listed in /proc/net. */
 export type ListenSocket = {

@@ -1,5 +1,5 @@
-import type { Clock } from "../../common/async/clock.js";
-import { TokenBucket } from "../../common/async/rate-limit.js";
+import type { Clock } from "./clock.js";
+import { TokenBucket } from "./rate-limit.js";
 
 const RATE = { perSecond: 20, burst: 100 };
 /** A storm outlasts its arrivals, because their work does: new nodes enter rotation only after their first checks. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { advertisedAddress, sameHostAddress, webUiAddress } from "./addresses.js";
+import { advertisedAddress, sameHostAddress, webUiAddress } from "./advertised-address.js";
 
 const HOST = ["10.0.0.1", "2001:db8::1"];
 const advertised = (host: string, advertise: string | null = null, hostAddresses: readonly string[] = HOST) =>

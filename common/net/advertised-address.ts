@@ -1,6 +1,6 @@
 import { isIP } from "node:net";
-import type { ListenConfig } from "../../common/config/schema/values.js";
-import { formatAddress } from "../../common/model/address.js";
+import type { ListenConfig } from "../config/schema/values.js";
+import { formatAddress } from "../model/address.js";
 
 const WILDCARDS: ReadonlySet<string> = new Set(["0.0.0.0", "::"]);
 

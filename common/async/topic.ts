@@ -1,5 +1,4 @@
-import type { Clock } from "../../common/async/clock.js";
-import type { AgentLink } from "./agent-link.js";
+import type { Clock } from "./clock.js";
 import { Broadcast } from "./broadcast.js";
 
 /** A kind of state that a module keeps current on the agents that subscribe to it. */
@@ -24,7 +23,7 @@ export class AgentTopic {
   }
 
   /** Calls `send` after changes, until the stream ends. */
-  subscribe({ ended }: Pick<AgentLink, "ended">, send: () => void): void {
+  subscribe({ ended }: { readonly ended: AbortSignal }, send: () => void): void {
     this.#unsubscribe ??= this.#onChange(() => this.#broadcast.send());
     this.#subscribers.add(send);
     ended.addEventListener("abort", () => this.#subscribers.delete(send), { once: true });

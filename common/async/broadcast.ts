@@ -1,4 +1,4 @@
-import type { Clock } from "../../common/async/clock.js";
+import type { Clock } from "./clock.js";
 
 /** The number of listeners notified before yielding to the event loop. A batch takes a few milliseconds. */
 const BATCH_SIZE = 200;

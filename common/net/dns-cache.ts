@@ -1,9 +1,9 @@
 import { lookup } from "node:dns/promises";
 
-import { systemClock } from "../../common/async/clock.js";
-import type { Clock } from "../../common/async/clock.js";
-import { hasCode } from "../../common/errors.js";
-import { compareText } from "../../common/text/compare-text.js";
+import { systemClock } from "../async/clock.js";
+import type { Clock } from "../async/clock.js";
+import { hasCode } from "../errors.js";
+import { compareText } from "../text/compare-text.js";
 
 /** How long a DNS response is cached. */
 const TTL_MS = 5_000;

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { fakeReplica, nodeRecord } from "../../test/support/fake-replica.js";
-import { haproxyConfig } from "../../test/support/haproxy-views.js";
-import type { FailoverRecord } from "../state/failover/model.js";
-import type { NodeRecord, StateView } from "../state/model.js";
-import { balancerView } from "./balancer-view.js";
+import { fakeReplica, nodeRecord } from "../../../test/support/fake-replica.js";
+import { haproxyConfig } from "../../../test/support/haproxy-views.js";
+import type { FailoverRecord } from "../failover/model.js";
+import type { NodeRecord, StateView } from "../model.js";
+import { balancerView } from "../../render/balancer-view.js";
 
 const FRONTENDS = {
   writes: { bind: [":6380"], options: [], cluster: "cache", role: "primary" },

@@ -1,5 +1,5 @@
-import { readListeners } from "./checks/schedule/processes/proc-net.js";
-import { findSocketHolders } from "./checks/schedule/processes/proc-pid.js";
+import { readListeners } from "./proc-net.js";
+import { findSocketHolders } from "./proc-pid.js";
 
 /** The IDs of the processes that listen on a TCP port of this host, as far as this user may inspect them. */
 export async function portHolders(port: number): Promise<readonly number[]> {
