@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ModuleSet } from "../common/daemon/module-set.js";
+import { ModuleSet, missingModuleError } from "../common/daemon/module-set.js";
 import type { AgentCore, AgentHooks, AgentModule } from "./module.js";
 import type { AgentInbound, StreamSession } from "./stream/stream-session.js";
 import type { SourceConfig } from "../common/config/schema/sources.js";
@@ -7,6 +7,7 @@ import type { NodeListing, SourceContext } from "./sources/source.js";
 import { untilAborted } from "../common/async/any-signal.js";
 import type { AgentState } from "./state-store.js";
 import type { AgentRoute } from "./status.js";
+import { assertNoMissingModule } from "./missing-modules.js";
 
 /** Starts the agent's modules when they are needed, and calls their hooks. */
 export class AgentModuleRunner {
@@ -32,8 +33,9 @@ export class AgentModuleRunner {
     return this.#set.running;
   }
 
-  /** Starts the modules that the configuration or the saved state needs. */
+  /** Starts the modules that the configuration or the saved state needs. @throws ClusterduckError UNIMPLEMENTED */
   async startNeeded(): Promise<void> {
+    assertNoMissingModule(this.#list, this.#core);
     await this.#set.startWhere(({ isNeeded }) => isNeeded(this.#core.config(), this.#core.state()));
   }
 
@@ -71,8 +73,9 @@ export class AgentModuleRunner {
 
   async *watchSource(config: SourceConfig, context: SourceContext): AsyncIterable<NodeListing> {
     const module = this.#list.find(({ sourceType }) => sourceType === config.type);
-    const hooks = module && (await this.#set.start(module));
-    assert(hooks?.watchSource, "every source type except file has a module");
+    if (module === undefined) throw missingModuleError("containers", `A ${config.type} source`);
+    const hooks = await this.#set.start(module);
+    assert(hooks.watchSource, "a module with a source type watches sources");
     yield* hooks.watchSource(config, context);
   }
 

@@ -25,6 +25,8 @@ export type ErrorCode =
   | "LOG_LOCKED"
   /** The data was written by a newer version and cannot be read. */
   | "VERSION_UNSUPPORTED"
+  /** This build of the program lacks the module that is needed. */
+  | "UNIMPLEMENTED"
   | "LISTEN_FAILED"
   | "ALREADY_RUNNING"
   | "NOT_RUNNING"

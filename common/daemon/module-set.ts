@@ -61,3 +61,12 @@ export class ModuleSet<Core, Hooks, Module extends LazyModule<Core, Hooks> = Laz
     return hooks;
   }
 }
+
+/** @param what The method, setting or stored state that needs the module. It begins the message. */
+export function missingModuleError(module: string, what: string): ClusterduckError {
+  return new ClusterduckError(
+    "UNIMPLEMENTED",
+    `${what} needs the module "${module}", which this build does not have`,
+    "Use a build that has the module, such as an official release",
+  );
+}

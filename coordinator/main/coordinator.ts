@@ -24,7 +24,7 @@ import { Closers } from "../../common/async/closers.js";
 import { ConfigFileSync } from "./config-file-sync.js";
 import type { AppliedFile } from "./config-file-sync.js";
 import type { ConfigFile } from "./file-config.js";
-import { CoordinatorModules } from "./modules.js";
+import { CoordinatorModules, withStandIns } from "./modules.js";
 import { openState } from "./open-state.js";
 import type { CoordinatorOptions } from "./options.js";
 import { startServers } from "./serve.js";
@@ -111,7 +111,7 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
   });
   let tier: TierServices | null = null;
   let servers: RunningServers | null = null;
-  const modules = new CoordinatorModules(options);
+  const modules = new CoordinatorModules({ ...options, modules: await withStandIns(options.modules) });
   const headline = (afterIndex: number): string => servers?.headline(afterIndex) ?? "";
   const loops = startControlLoops(
     { options, opened, identity, tier: () => tier, headline, modules },

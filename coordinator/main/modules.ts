@@ -6,6 +6,7 @@ import type { ApiModules } from "../api/context.js";
 import type { InboundMessage, LinkModules } from "../fleet/agent-link.js";
 import type { FleetServer } from "../fleet/agent-streams.js";
 import type { CoordinatorCore, CoordinatorHooks, CoordinatorModule } from "../module.js";
+import { COORDINATOR_MODULE_NAMES } from "../module.js";
 import type { StateView } from "../state/model.js";
 import type { CoordinatorOptions } from "./options.js";
 
@@ -68,4 +69,14 @@ export class CoordinatorModules implements LinkModules, ApiModules {
   startForMessage(message: InboundMessage): Promise<unknown> | null {
     return this.#set.startWhere(({ isNeededFor }) => isNeededFor?.(message));
   }
+}
+
+/** Completes a list of modules with a stand-in for each one that it lacks. */
+export async function withStandIns(
+  list: readonly CoordinatorModule[],
+): Promise<readonly CoordinatorModule[]> {
+  const missing = COORDINATOR_MODULE_NAMES.filter((name) => !list.some((module) => module.name === name));
+  if (missing.length === 0) return list;
+  const { standInFor } = await import("./stand-ins.js");
+  return [...list, ...missing.map(standInFor)];
 }
