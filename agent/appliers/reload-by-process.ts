@@ -1,5 +1,6 @@
 import { readFile } from "node:fs/promises";
 
+import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import type { ProxyType } from "../../common/config/proxies/proxy-rules.js";
 import type { ReloadConfig } from "../../common/config/schema/balancers/proxy-target.js";
 import { PROXY_RULES } from "../../common/config/proxies/proxy-rules.js";
@@ -31,7 +32,10 @@ export async function reloadByProcess(
 
 async function reloadBySignal(
   kind: ProxyType,
-  { path, timeoutMs = NEW_WORKER_TIMEOUT_MS }: Extract<ReloadConfig, { kind: "pidFile" }>,
+  {
+    path,
+    timeoutMs = CONFIG_DEFAULTS.balancer.newWorkerTimeoutMs,
+  }: Extract<ReloadConfig, { kind: "pidFile" }>,
   context: ReloadContext,
 ): Promise<ReloadOutcome> {
   const { title, reloadSignal } = PROXY_RULES[kind];
@@ -62,11 +66,13 @@ async function reloadByCommand(
   const oldWorker = await context.worker();
   const failure = await runUserCommand({ command, env: "inherit", timeoutMs, setting: "reload.timeout" });
   if (failure !== "") return { kind: "rejected", problem: `Reload command "${command}" ${failure}` };
-  return awaitNewWorker(title, oldWorker, Math.max(NEW_WORKER_TIMEOUT_MS, timeoutMs), context);
+  return awaitNewWorker(
+    title,
+    oldWorker,
+    Math.max(CONFIG_DEFAULTS.balancer.newWorkerTimeoutMs, timeoutMs),
+    context,
+  );
 }
-
-/** How long to wait for the new worker after a signal or command. `reload.timeout` can raise it. */
-const NEW_WORKER_TIMEOUT_MS = 5_000;
 
 async function awaitNewWorker(
   title: string,

@@ -32,7 +32,20 @@ export const CONFIG_DEFAULTS = {
     /** The largest dataset that is backed up. This is the setting's maximum, so in practice the free disk space decides. */
     maxBackupBytes: 2 ** 40,
   },
-  balancer: { reloadCommandTimeoutMs: 10_000, validateTimeoutMs: 30_000, healthTimeoutMs: 5_000 },
+  balancer: {
+    reloadCommandTimeoutMs: 10_000,
+    /** Generous, because HAProxy 2.6 retries a port in use for 2 s, and loading 10,000 servers takes 2.5 s. */
+    masterReloadTimeoutMs: 15_000,
+    /** How long to wait for the new worker after a signal, and at least after a command. */
+    newWorkerTimeoutMs: 5_000,
+    validateTimeoutMs: 30_000,
+    healthTimeoutMs: 5_000,
+    /**
+     * A request takes up to this much memory until its response starts. Envoy already allows that much for an HTTP/2
+     * stream, but only 1 MiB for HTTP/1.
+     */
+    retryBufferBytes: 16 * 2 ** 20,
+  },
   coordinator: {
     dataDir: "/var/lib/clusterduck/coordinator",
     grpc: { host: "127.0.0.1", port: 7400 },

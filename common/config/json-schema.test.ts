@@ -38,16 +38,27 @@ test("the JSON Schema describes the YAML input, not the parsed model", () => {
   assert.deepEqual(checks[0]?.["required"], ["type"]);
 });
 
-test("every key of the sections has a description", () => {
-  const undescribedKeys = (section: JsonObject): string[] =>
-    Object.entries(section["properties"] as JsonObject).flatMap(([key, value]) =>
-      (value as JsonObject)["description"] === undefined ? [key] : [],
-    );
+test("every key has a description, at any depth", () => {
+  const undescribedKeys = (value: JsonValue | undefined, path: string): readonly string[] => {
+    if (typeof value !== "object" || value === null) return [];
+    const properties = ((value as JsonObject)["properties"] ?? {}) as Readonly<Record<string, JsonObject>>;
+    return [
+      ...Object.entries(properties).flatMap(([key, { description }]) =>
+        description ? [] : `${path}/${key}`,
+      ),
+      ...Object.entries(value).flatMap(([word, part]) => undescribedKeys(part, `${path}/${word}`)),
+    ];
+  };
 
-  assert.deepEqual(undescribedKeys(schema), []);
-  assert.deepEqual(undescribedKeys(at("$defs", "cluster")), []);
-  assert.deepEqual(undescribedKeys(at("properties", "coordinator")), []);
-  assert.deepEqual(undescribedKeys(at("properties", "agent")), []);
+  assert.deepEqual(undescribedKeys(schema, "#"), []);
+});
+
+test("the JSON Schema shows defaults as they are written in YAML, also those that other code applies", () => {
+  const http = ["$defs", "cluster", "properties", "health_checks", "items", "oneOf", "2", "properties"];
+
+  assert.equal(at(...http, "max_body")["default"], "1MiB");
+  assert.equal(at(...http, "every")["default"], "1s");
+  assert.equal(at("properties", "agent", "properties", "dns")["default"], "127.0.0.1:8600");
 });
 
 test("the JSON Schema is plain JSON", () => {

@@ -9,7 +9,9 @@ import { sharedReceivers } from "./schema/triggers/notify.js";
 
 /** The whole file. `preprocess` has already moved top-level clusters under `clusters`. */
 export const configFile = section({
-  clusters: defaulted("clusters", byName(cluster), {}).describe("Groups of nodes to check, by name"),
+  clusters: defaulted("clusters", byName(cluster), {}).describe(
+    "Groups of nodes to check, by name. A cluster can also be a top-level key",
+  ),
   balancers: defaulted("balancers", byName(namedBalancer).map(withNames), {}).describe(
     "Load balancers that route to one or more clusters, by name",
   ),
@@ -17,12 +19,12 @@ export const configFile = section({
     "Receivers that are notified of incidents and failovers in every cluster, by name",
   ),
   transports: defaulted("transports", listOf(transport), []).describe(
-    "Raft connections between coordinators (type raft), and an alternative to coordinator.http (type http)",
+    "Connections between coordinators. `duck-coordinator init` and `join` write them for you",
   ),
   coordinator: defaulted("coordinator", section(coordinatorKeys), {}).describe(
-    "Settings for duck-coordinator on this host",
+    "Settings for `duck-coordinator` on this host",
   ),
-  agent: defaulted("agent", agent, {}).describe("Settings for duck-agent on this host"),
+  agent: defaulted("agent", agent, {}).describe("Settings for `duck-agent` on this host"),
 });
 export const fileSchema = configFile.schema;
 export type FileEntries = z.output<typeof fileSchema>;

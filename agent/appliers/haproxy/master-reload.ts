@@ -1,13 +1,12 @@
 import type { Clock } from "../../../common/async/clock.js";
 import { withDeadline } from "../../../common/async/deadline.js";
+import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import { formatDuration } from "../../../common/text/duration.js";
 import { messageOf } from "../../../common/errors.js";
 import { reloadRejected, type ReloadContext, type ReloadOutcome } from "../file/driver.js";
 import { queryHaproxy } from "./cli.js";
 import { summarizeAlerts } from "./validate.js";
 
-/** Generous, because HAProxy 2.6 retries a port in use for 2 s, and loading 10,000 servers takes 2.5 s. */
-const RELOAD_TIMEOUT_MS = 15_000;
 /** The master briefly refuses connections while it starts or reloads. */
 const CONNECT_RETRY_MS = 1_000;
 const POLL_MS = 5;
@@ -26,7 +25,7 @@ type MasterStatus = {
 export async function reloadByMaster(
   socket: string,
   { clock, signal }: ReloadContext,
-  timeoutMs: number = RELOAD_TIMEOUT_MS,
+  timeoutMs: number = CONFIG_DEFAULTS.balancer.masterReloadTimeoutMs,
 ): Promise<ReloadOutcome> {
   let before: MasterStatus;
   try {

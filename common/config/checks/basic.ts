@@ -43,19 +43,30 @@ export type ReplyType = z.infer<typeof replyType>;
 const expectation = z.union([
   z.string(),
   z.number().transform(String),
-  z.strictObject({ equals: argument }),
-  z.strictObject({ regex: regexText }),
-  z.strictObject({ type: replyType }),
+  z.strictObject({ equals: argument.describe("The exact reply") }),
+  z.strictObject({ regex: regexText.describe("RE2 pattern that the reply must match") }),
+  z.strictObject({ type: replyType.describe("Type of the reply. `nil` is a missing value") }),
 ]);
 
 /** Options of the Redis check `basic`, which runs commands in order. All must succeed. */
 export const basicOptions = z.strictObject({
   ...redisConnectionShape,
   commands: z
-    .array(z.union([commandLine, z.strictObject({ command: commandLine, expect: expectation.optional() })]))
+    .array(
+      z.union([
+        commandLine,
+        z.strictObject({
+          command: commandLine.describe("The command and its arguments"),
+          expect: expectation
+            .optional()
+            .describe("The exact reply, or one condition. Default: anything but an error"),
+        }),
+      ]),
+    )
     .min(1, "is empty: list at least one command, such as [PING]")
     .max(64)
-    .default(() => [["PING"]]),
+    .default(() => [["PING"]])
+    .describe("Up to 64 commands, each a list of arguments, a string or a mapping. All must succeed"),
 });
 export type BasicOptions = z.infer<typeof basicOptions>;
 export type BasicExpectation = z.infer<typeof expectation>;

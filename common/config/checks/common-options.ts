@@ -1,7 +1,8 @@
 import * as z from "zod";
+import { EXPIRY_WARNING_DAYS } from "../../model/node-certificate.js";
 import { formatDuration, LONGEST_DURATION_MS, parseDuration } from "../../text/duration.js";
 import { Pattern } from "../../text/pattern.js";
-import { formats, hints } from "../schema/hints.js";
+import { formats, hints, shownDefaults } from "../schema/hints.js";
 import { tryParse } from "../schema/issues.js";
 
 /*
@@ -14,6 +15,7 @@ const LIMITS = { minMs: 1, maxMs: LONGEST_DURATION_MS };
 /** `500ms`, `10s`, `1m30s`; a bare number is milliseconds. Produces milliseconds. */
 export const durationMs = z
   .union([z.string(), z.number()])
+  .register(z.globalRegistry, { title: "duration" })
   .register(hints, { hint: "duration" })
   .transform((value, context) => tryParse(context, () => parseDuration(value, LIMITS)))
   .register(formats, { format: formatDuration });
@@ -26,7 +28,8 @@ export const regexText = z.string().superRefine((source, context) => {
 /** An absolute path on the host that runs the check. */
 export const absolutePath = z
   .string()
-  .regex(/^\/[^\0]*$/, "must be an absolute path (starting with /) on the host that uses it");
+  .regex(/^\/[^\0]*$/, "must be an absolute path (starting with /) on the host that uses it")
+  .register(z.globalRegistry, { title: "absolute path" });
 
 /** Text for a header or a protocol field, which must not contain control characters. */
 export const fieldText = z.string().regex(/^[^\u0000-\u001f\u007f]*$/, "must not contain control characters");
@@ -36,15 +39,17 @@ export const tlsOption = z.union([
   z.boolean(),
   z
     .strictObject({
-      /** PEM file with the CAs to trust instead of the system CAs. */
-      ca_file: absolutePath.optional(),
-      /** PEM files of the client certificate and its key. Set both or neither. */
-      cert_file: absolutePath.optional(),
-      key_file: absolutePath.optional(),
-      /** The name to send (SNI) and verify, if it differs from the address. */
-      server_name: fieldText.min(1).optional(),
-      /** Accept any certificate, which allows man-in-the-middle attacks. */
-      skip_verify: z.boolean().optional(),
+      ca_file: absolutePath.optional().describe("PEM file with the CAs to trust. Default: the system CAs"),
+      cert_file: absolutePath.optional().describe("PEM file with the client certificate, for mTLS"),
+      key_file: absolutePath.optional().describe("Private key of `cert_file`. Set both or neither"),
+      server_name: fieldText
+        .min(1)
+        .optional()
+        .describe("Name for SNI and verification. Default: the host in the address or URL"),
+      skip_verify: z
+        .boolean()
+        .optional()
+        .describe("Accept any certificate. This allows man-in-the-middle attacks"),
     })
     .refine((tls) => (tls.cert_file === undefined) === (tls.key_file === undefined), {
       message: "has only one of cert_file and key_file: set both or neither",
@@ -52,28 +57,48 @@ export const tlsOption = z.union([
 ]);
 export type TlsOption = z.infer<typeof tlsOption>;
 
-/** The PROXY protocol header that starts each connection. If unset, the check follows the node's traffic. */
-export const proxyProtocolOption = z.union([z.enum(["v1", "v2"]), z.literal(false)], {
-  error: "is not a PROXY protocol version: use v1, v2 or false",
-});
+const proxyProtocol = z
+  .union([z.enum(["v1", "v2"]), z.literal(false)], {
+    error: "is not a PROXY protocol version: use v1, v2 or false",
+  })
+  .optional();
 
-/** Warn this many days before the node's certificate expires. 0 disables the warning. */
+export const EXPIRY_DESCRIPTION = "Warn this many days before the node's certificate expires. 0 is off";
 export const expiryWarningDays = z.int().min(0).max(3650);
+
+/** Options of every check that opens a connection. */
+export const connectionOptions = {
+  tls: tlsOption.optional().describe("Connect with TLS. `true` trusts the system CAs"),
+  proxy_protocol: proxyProtocol.describe(
+    "Start each connection with a PROXY protocol header. Default: as the node's traffic",
+  ),
+  certificate_expiry_days: expiryWarningDays
+    .optional()
+    .describe(EXPIRY_DESCRIPTION)
+    .register(shownDefaults, { value: EXPIRY_WARNING_DAYS }),
+} as const;
 
 /** Connection options of the Redis checks. */
 export const redisConnectionShape = {
-  /** ACL user. Without it, AUTH sends only the password. */
-  username: fieldText.min(1).optional(),
-  /** A list, newest first, supports password rotation: a server may accept any of them. */
+  username: fieldText.min(1).optional().describe("ACL user. Without it, `AUTH` sends only the password"),
   password: z
     .union([z.string().min(1), z.array(z.string().min(1)).min(1).max(8)], {
       error: "expected a password, or a list of passwords with the newest first",
     })
-    .optional(),
-  /** One password per line, newest first. Re-read for each connection. Overrides `password`. */
-  password_file: absolutePath.optional(),
-  tls: tlsOption.optional(),
-  proxy_protocol: proxyProtocolOption.optional(),
-  certificate_expiry_days: expiryWarningDays.optional(),
-  database: z.int().min(0).max(65_535).optional(),
+    .optional()
+    .describe("The server's password. During a rotation, a list with the newest first"),
+  password_file: absolutePath
+    .optional()
+    .describe("One password per line, newest first. Changes need no reload. Overrides `password`"),
+  ...connectionOptions,
+  proxy_protocol: proxyProtocol.describe(
+    "Send a PROXY protocol header. Redis itself rejects it, so set this only for a proxy in front of Redis",
+  ),
+  database: z
+    .int()
+    .min(0)
+    .max(65_535)
+    .optional()
+    .describe("Database to `SELECT` after connecting")
+    .register(shownDefaults, { value: 0 }),
 } as const;

@@ -16,7 +16,10 @@ export const execOptions = z.strictObject({
     .regex(
       /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$/,
       "must be the name of an entry in exec_checks: use letters, digits, _ . and -",
-    ),
-  /** The command prints the node's role as a line `role=primary` or `role=replica`. */
-  roles: z.boolean().optional(),
+    )
+    .describe("The entry of `agent.exec_checks` to run. Each host defines the command line itself"),
+  roles: z
+    .boolean()
+    .optional()
+    .describe("The program prints the node's role, as `role=primary` or `role=replica`"),
 });

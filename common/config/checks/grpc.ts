@@ -1,16 +1,14 @@
 import * as z from "zod";
-import { expiryWarningDays, proxyProtocolOption, tlsOption, fieldText } from "./common-options.js";
+import { connectionOptions, fieldText } from "./common-options.js";
 
 /** Options of the check `grpc`: the standard health service, grpc.health.v1.Health/Check. */
 export const grpcOptions = z.strictObject({
-  /** The service to check. If empty, the server as a whole is checked. */
-  service: fieldText.default(""),
-  /** The `:authority` header. Defaults to the node's address. */
-  authority: fieldText.min(1).optional(),
-  tls: tlsOption.optional(),
-  proxy_protocol: proxyProtocolOption.optional(),
-  certificate_expiry_days: expiryWarningDays.optional(),
-  /** Sent with every request, for example an authorization header. */
+  service: fieldText.default("").describe("Name of the service to check. Default: the whole server"),
+  authority: fieldText
+    .min(1)
+    .optional()
+    .describe("The `:authority` header, for servers that route by name. Default: the node's address"),
+  ...connectionOptions,
   metadata: z
     .record(
       z
@@ -18,6 +16,7 @@ export const grpcOptions = z.strictObject({
         .regex(/^[0-9a-z_.-]+$/, "is not a valid metadata key: use lowercase letters, digits, _ . and -"),
       fieldText,
     )
-    .default({}),
+    .default({})
+    .describe("Sent with every request, such as `authorization`"),
 });
 export type GrpcOptions = z.infer<typeof grpcOptions>;

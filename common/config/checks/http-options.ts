@@ -1,7 +1,7 @@
 import * as z from "zod";
 import { compileJsonMatcher } from "../../text/json-match.js";
 import { byteSize } from "../schema/byte-size.js";
-import { absolutePath, expiryWarningDays } from "./common-options.js";
+import { EXPIRY_DESCRIPTION, absolutePath, expiryWarningDays } from "./common-options.js";
 import { checkedText, refuseKey, tryParse } from "../schema/issues.js";
 
 /* Options shared by the `http` and `websocket` checks. Their output is valid input for the same schema. */
@@ -51,20 +51,37 @@ export const requestHeaders = z
 
 export const basicAuth = z
   .strictObject({
-    username: z.string().regex(/^[^:\u0000-\u001f]*$/, "must not contain a colon or control characters"),
-    password: z.string().optional(),
-    /** Re-read when the file changes. */
-    password_file: absolutePath.optional(),
+    username: z
+      .string()
+      .regex(/^[^:\u0000-\u001f]*$/, "must not contain a colon or control characters")
+      .describe("User name to send"),
+    password: z.string().optional().describe("Password to send"),
+    password_file: absolutePath
+      .optional()
+      .describe("File with the password, instead of `password`. Changes need no reload"),
   })
   .refine((auth) => (auth.password === undefined) !== (auth.password_file === undefined), {
     message: "needs exactly one of password and password_file",
-  });
+  })
+  .optional()
+  .describe("Credentials for HTTP basic authentication");
 
-/** Days before expiry at which to warn or, with `{warn, degrade}`, to mark the node degraded. 0 disables it. */
-export const certificateExpiryDays = z.union([
-  expiryWarningDays,
-  z.strictObject({ warn: expiryWarningDays.default(14), degrade: expiryWarningDays.default(0) }),
-]);
+export const bearerTokenFile = absolutePath
+  .optional()
+  .describe("File with a bearer token to send. Changes need no reload");
+
+export const certificateExpiryDays = z
+  .union([
+    expiryWarningDays,
+    z.strictObject({
+      warn: expiryWarningDays.default(14).describe("Warn this many days before expiry. 0 is off"),
+      degrade: expiryWarningDays
+        .default(0)
+        .describe("Degrade the node this many days before expiry. 0 is off"),
+    }),
+  ])
+  .default(14)
+  .describe(EXPIRY_DESCRIPTION);
 
 const jsonMatcher = z
   .array(z.json())

@@ -1,8 +1,9 @@
 import * as z from "zod";
 import { ATTRIBUTE_NAME, INVALID_ATTRIBUTE_NAME } from "../schema/node.js";
-import { absolutePath, durationMs, regexText, proxyProtocolOption, tlsOption } from "./common-options.js";
+import { durationMs, regexText, connectionOptions } from "./common-options.js";
 import {
   basicAuth,
+  bearerTokenFile,
   byteCount,
   certificateExpiryDays,
   checkConnection,
@@ -30,12 +31,13 @@ const bodyExpectation = z.union(
     z.string().min(1),
     z
       .strictObject({
-        contains: z.string().min(1).optional(),
-        not_contains: z.string().min(1).optional(),
-        /** Compared with the whole body, ignoring surrounding whitespace. */
-        equals: z.string().optional(),
-        regex: regexText.optional(),
-        json: jsonMatches.optional(),
+        contains: z.string().min(1).optional().describe("Text that the body must contain"),
+        not_contains: z.string().min(1).optional().describe("Text that the body must not contain"),
+        equals: z.string().optional().describe("The whole body, ignoring surrounding whitespace"),
+        regex: regexText.optional().describe("RE2 pattern that the body must match"),
+        json: jsonMatches
+          .optional()
+          .describe('`[path, operator, value]`, such as `["queue.length", "lt", 100]`, or a list of them'),
       })
       .refine((expectation) => Object.values(expectation).some((value) => value !== undefined), {
         message: "is empty: set contains, not_contains, equals, regex or json",
@@ -59,51 +61,81 @@ const rolePath = z
 /** Options of the check `http`, which sends a request and tests the status and the body. */
 export const httpOptions = z
   .strictObject({
-    /** The check connects to the node's host. A full URL sets Host and SNI, and the port if it has one. */
-    url: targetUrl(["http", "https"]).default("/"),
-    /** Connect to this port instead of the node's, or the one in `url`. */
-    port: z.int().min(1).max(65_535).optional(),
-    /** The node attribute that overrides `port`. Coordinators resolve it (node-checks.ts). */
-    port_attribute: z.string().regex(ATTRIBUTE_NAME, INVALID_ATTRIBUTE_NAME).optional(),
-    /** Requested instead of `url`. The node has the role whose path returns a passing status. */
+    url: targetUrl(["http", "https"])
+      .default("/")
+      .describe(
+        "Path to request. A full URL sets `Host`, TLS, SNI and optionally the port; the check still connects to the node",
+      ),
+    port: z
+      .int()
+      .min(1)
+      .max(65_535)
+      .optional()
+      .describe("A separate health port. Overrides the port in `url`. Default: the node's"),
+    port_attribute: z
+      .string()
+      .regex(ATTRIBUTE_NAME, INVALID_ATTRIBUTE_NAME)
+      .optional()
+      .describe("Node attribute that holds the health port, if it differs between nodes. Overrides `port`"),
     roles: z
       .strictObject(
-        { primary: rolePath, replica: rolePath },
+        {
+          primary: rolePath.describe("Path that returns a passing status only on the primary"),
+          replica: rolePath.describe(
+            "Path that returns a passing status only on a replica that may get reads",
+          ),
+        },
         { error: ({ code }) => (code === "invalid_type" ? ROLES_ADVICE : undefined) },
       )
       .refine(({ primary, replica }) => primary !== replica, {
         message: "has the same path for both roles: use one path for each",
       })
-      .optional(),
+      .optional()
+      .describe("Paths that tell the node's role, instead of `url`"),
     method: z
       .string()
       .regex(/^[A-Za-z]{1,20}$/, "is not an HTTP method: use one such as GET, HEAD or POST")
       .transform((text) => text.toUpperCase())
       .refine((text) => text !== "CONNECT", "CONNECT is not supported: use GET or HEAD")
-      .default("GET"),
-    headers: requestHeaders.default({}),
-    body: z.string().optional(),
-    /** Statuses that pass. The default is 2xx, as in Consul, so a redirect to a login page fails. */
-    status: statuses.default(["200-299"]),
-    /** Statuses that mark the node degraded, such as 429. */
-    degraded_status: statuses.optional(),
-    expect_body: bodyExpectation.optional(),
-    /** A longer body fails the check if `expect_body` is set. Otherwise the rest is not read. */
-    max_body: byteCount.default(1_048_576),
-    /** How many redirects to follow, always on the same node. The final status is evaluated. */
-    redirects: z.int().min(0).max(10).default(0),
-    tls: tlsOption.optional(),
-    proxy_protocol: proxyProtocolOption.optional(),
-    certificate_expiry_days: certificateExpiryDays.default(14),
-    /** `auto` negotiates over TLS and uses 1.1 otherwise. `2` without TLS uses prior knowledge (h2c). */
-    http_version: version.default("1.1"),
-    basic_auth: basicAuth.optional(),
-    /** Re-read when the file changes. */
-    bearer_token_file: absolutePath.optional(),
-    /** A slower response marks the node degraded. */
-    slow: durationMs.optional(),
-    /** Every Nth check opens a new connection, to detect full backlogs and client limits. 0 means never. */
-    fresh_every: z.int().min(0).max(1_000_000).default(30),
+      .default("GET")
+      .describe("Request method; any except `CONNECT`"),
+    headers: requestHeaders.default({}).describe("Request headers, such as `Host` or `Accept`"),
+    body: z.string().optional().describe("Request body. Needs a method such as `POST`"),
+    // The default is that of Consul, so a redirect to a login page fails.
+    status: statuses.default(["200-299"]).describe("Statuses that pass, such as `200`, `200-299` or `2xx`"),
+    degraded_status: statuses
+      .optional()
+      .describe("Statuses that degrade the node instead of failing it, such as `429`"),
+    expect_body: bodyExpectation
+      .optional()
+      .describe("Text that the body must contain, or conditions that must all hold"),
+    max_body: byteCount
+      .default(1_048_576)
+      .describe("Read at most this much of the body. Raise it if `expect_body` needs more"),
+    redirects: z
+      .int()
+      .min(0)
+      .max(10)
+      .default(0)
+      .describe("Redirects to follow, on the same node. The last status counts"),
+    ...connectionOptions,
+    certificate_expiry_days: certificateExpiryDays,
+    http_version: version
+      .default("1.1")
+      .describe(
+        "`auto` negotiates over TLS and uses 1.1 otherwise. `2` without TLS is h2c with prior knowledge",
+      ),
+    basic_auth: basicAuth,
+    bearer_token_file: bearerTokenFile,
+    slow: durationMs.optional().describe("A slower response degrades the node. Keep it below `timeout`"),
+    fresh_every: z
+      .int()
+      .min(0)
+      .max(1_000_000)
+      .default(30)
+      .describe(
+        "Open a new connection every N checks, to detect full backlogs and client limits. 0 is never",
+      ),
   })
   .superRefine(checkConnection("http"))
   .superRefine(({ method, body, expect_body, roles, url, degraded_status }, context) => {

@@ -19,34 +19,55 @@ const streak = z.int().min(1).max(1000);
 
 const commonKeys = {
   name: optional("name", name).describe(
-    "Unique name in the cluster. Default: the type, with a number if it repeats",
+    "Unique name in the cluster. Default: the type, numbered if it repeats",
   ),
-  /** Raise it for checks that are expensive for the service. */
-  everyMs: optionalOr("every", interval, 1_000).describe("Interval between checks. Default: 1s"),
-  interval: optional("interval", interval).describe("Alias of every"),
+  everyMs: optionalOr("every", interval, 1_000)
+    .showDefault()
+    .describe(
+      "Interval between checks, with ±10% jitter. Raise it if the check is expensive for the service",
+    ),
+  interval: optional("interval", interval).describe("Alias of `every`"),
   /** Present only if shorter than `everyMs`. */
   failingEveryMs: optional("interval_after_fail", interval).describe(
-    "Interval while the check is failing, to detect recovery sooner. Ignored unless shorter than every",
+    "Interval while the check fails, to detect a recovery sooner. Ignored unless shorter than `every`",
   ),
-  /** Raise it for services that respond slowly even when healthy. */
-  timeoutMs: defaulted("timeout", timer, "1s").describe("The check fails if it takes longer than this"),
-  /** Raise it for services that drop occasional requests. */
-  fall: defaulted("fall", streak, 3).describe("Consecutive failures before the check counts as failed"),
-  /** Raise it for services that flap while they recover. */
-  rise: defaulted("rise", streak, 2).describe("Consecutive successes before the check counts as passed"),
+  timeoutMs: defaulted("timeout", timer, "1s").describe(
+    "A slower check fails. Raise it if the service is slow even when healthy",
+  ),
+  fall: defaulted("fall", streak, 3).describe(
+    "Consecutive failures before the node's state changes. Raise it if the service drops occasional requests",
+  ),
+  rise: defaulted("rise", streak, 2).describe(
+    "Consecutive passes before the node is healthy. Raise it if the service flaps while it recovers",
+  ),
 };
 const common = shapeOf(commonKeys);
 
 /** The schema of each check type. `safeExtend` keeps the refinements that compare several options. */
 export const CHECK_SCHEMAS = {
-  basic: basicOptions.safeExtend({ type: z.literal("basic"), ...common }),
-  info: infoOptions.safeExtend({ type: z.literal("info"), ...common }),
-  http: httpOptions.safeExtend({ type: z.literal("http"), ...common }),
-  websocket: websocketOptions.safeExtend({ type: z.literal("websocket"), ...common }),
-  tcp: tcpOptions.safeExtend({ type: z.literal("tcp"), ...common }),
-  grpc: grpcOptions.safeExtend({ type: z.literal("grpc"), ...common }),
-  exec: execOptions.safeExtend({ type: z.literal("exec"), ...common }),
-  module: moduleOptions.safeExtend({ type: z.literal("module"), ...common }),
+  basic: basicOptions.safeExtend({ type: z.literal("basic").describe("Send Redis commands"), ...common }),
+  info: infoOptions.safeExtend({
+    type: z.literal("info").describe("Check a Redis server's role, replication and limits"),
+    ...common,
+  }),
+  http: httpOptions.safeExtend({ type: z.literal("http").describe("Send an HTTP request"), ...common }),
+  websocket: websocketOptions.safeExtend({
+    type: z.literal("websocket").describe("Exchange WebSocket messages"),
+    ...common,
+  }),
+  tcp: tcpOptions.safeExtend({
+    type: z.literal("tcp").describe("Connect, and optionally exchange data"),
+    ...common,
+  }),
+  grpc: grpcOptions.safeExtend({
+    type: z.literal("grpc").describe("Call the gRPC health service"),
+    ...common,
+  }),
+  exec: execOptions.safeExtend({ type: z.literal("exec").describe("Run a program"), ...common }),
+  module: moduleOptions.safeExtend({
+    type: z.literal("module").describe("Run a JavaScript module"),
+    ...common,
+  }),
 };
 
 export type CheckType = keyof typeof CHECK_SCHEMAS;

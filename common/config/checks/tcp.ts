@@ -1,5 +1,11 @@
 import * as z from "zod";
-import { expiryWarningDays, fieldText, regexText, proxyProtocolOption, tlsOption } from "./common-options.js";
+import {
+  EXPIRY_DESCRIPTION,
+  expiryWarningDays,
+  fieldText,
+  regexText,
+  connectionOptions,
+} from "./common-options.js";
 import { refuseValue } from "../schema/issues.js";
 
 const hexText = z
@@ -15,30 +21,48 @@ const escapedText = z
     "has an unknown escape sequence: use \\r \\n \\t \\0 \\xNN or \\\\",
   );
 
-const payload = z.union([escapedText, z.strictObject({ hex: hexText })]);
-const expectation = z.union([...payload.options, z.strictObject({ regex: regexText.min(1) })]);
+const payload = z.union([
+  escapedText,
+  z.strictObject({ hex: hexText.describe('Binary data, such as `"0d 0a"`') }),
+]);
+const expectation = z.union([
+  ...payload.options,
+  z.strictObject({ regex: regexText.min(1).describe("RE2 pattern that the response must match") }),
+]);
 
 /** Options of the check `tcp`, which connects and can exchange bytes. */
 export const tcpOptions = z
   .strictObject({
-    /** Sent after connecting or, with `persistent`, in every check. */
-    send: payload.optional(),
-    /** Must appear within the first 64 KiB of the response. */
-    expect: expectation.optional(),
-    /** A sequence of steps, instead of a single `send` and `expect`. */
+    send: payload
+      .optional()
+      .describe("Data to send after connecting. Escapes: `\\r`, `\\n`, `\\t`, `\\0`, `\\xNN` and `\\\\`"),
+    expect: expectation
+      .optional()
+      .describe("Text, `hex` or `regex` that must occur in the first 64 KiB of the response"),
     flow: z
-      .array(z.union([z.strictObject({ send: payload }), z.strictObject({ expect: expectation })]))
+      .array(
+        z.union([
+          z.strictObject({ send: payload.describe("Data to send") }),
+          z.strictObject({ expect: expectation.describe("Data to wait for") }),
+        ]),
+      )
       .min(1)
       .max(32)
-      .optional(),
-    tls: tlsOption.optional(),
-    proxy_protocol: proxyProtocolOption.optional(),
-    /** With `tls`, warn this many days before the certificate expires. 0 disables the warning. */
-    certificate_expiry_days: expiryWarningDays.default(14),
-    /** The account, without a password, with which a check that sends nothing answers a MySQL greeting. */
-    mysql_user: fieldText.min(1).max(128).optional(),
-    /** Reuse the connection between checks. Only for protocols that allow several requests on it. */
-    persistent: z.boolean().default(false),
+      .optional()
+      .describe("Up to 32 steps, instead of one `send` and `expect`"),
+    ...connectionOptions,
+    certificate_expiry_days: expiryWarningDays.default(14).describe(EXPIRY_DESCRIPTION),
+    mysql_user: fieldText
+      .min(1)
+      .max(128)
+      .optional()
+      .describe("Account without a password, for the login to a MySQL server. Default: anonymous"),
+    persistent: z
+      .boolean()
+      .default(false)
+      .describe(
+        "Reuse the connection, if the protocol allows several requests on it. Needs `send` and `expect`",
+      ),
   })
   .superRefine(({ send, expect, flow, persistent }, context) => {
     const refuse = (message: string): void => refuseValue(context, message);

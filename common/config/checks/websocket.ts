@@ -1,7 +1,8 @@
 import * as z from "zod";
-import { absolutePath, durationMs, regexText, proxyProtocolOption, tlsOption } from "./common-options.js";
+import { durationMs, regexText, connectionOptions } from "./common-options.js";
 import {
   basicAuth,
+  bearerTokenFile,
   byteCount,
   certificateExpiryDays,
   checkConnection,
@@ -10,16 +11,15 @@ import {
   targetUrl,
 } from "./http-options.js";
 
-/** Skip messages until one matches, instead of testing only the next one. */
-const skipForward = z.boolean().default(false);
+const skipForward = z.boolean().default(false).describe("Skip messages until one matches");
 
 const textExpectation = z.union([
   z.string().min(1),
   z
     .strictObject({
-      contains: z.string().min(1).optional(),
-      equals: z.string().optional(),
-      regex: regexText.optional(),
+      contains: z.string().min(1).optional().describe("Text that the message must contain"),
+      equals: z.string().optional().describe("The whole message"),
+      regex: regexText.optional().describe("RE2 pattern that the message must match"),
       skip_forward: skipForward,
     })
     .refine((step) => (step.contains ?? step.equals ?? step.regex) !== undefined, {
@@ -29,12 +29,20 @@ const textExpectation = z.union([
 
 const step = z.union(
   [
-    z.strictObject({ send: z.string() }),
-    z.strictObject({ send_json: z.json() }),
-    z.strictObject({ expect: textExpectation }),
-    z.strictObject({ expect_json: z.strictObject({ match: jsonMatches, skip_forward: skipForward }) }),
-    /** A WebSocket ping, which must get a pong. */
-    z.strictObject({ ping: z.literal(true) }),
+    z.strictObject({ send: z.string().describe("Send this text") }),
+    z.strictObject({ send_json: z.json().describe("Send this value as JSON") }),
+    z.strictObject({
+      expect: textExpectation.describe("Text that the next message must contain, or conditions"),
+    }),
+    z.strictObject({
+      expect_json: z
+        .strictObject({
+          match: jsonMatches.describe("`[path, operator, value]`, or a list of them that must all hold"),
+          skip_forward: skipForward,
+        })
+        .describe("The next message must be JSON that satisfies `match`"),
+    }),
+    z.strictObject({ ping: z.literal(true).describe("Send a ping and wait for the pong") }),
   ],
   "is not a valid step: use send, send_json, expect, expect_json or ping",
 );
@@ -47,31 +55,35 @@ const subprotocol = z
 /** Options of the check `websocket`. The default flow is one ping after the handshake. */
 export const websocketOptions = z
   .strictObject({
-    /** The check connects to the node's host. A full URL sets Host and SNI, and the port if it has one. */
-    url: targetUrl(["ws", "wss", "http", "https"]).default("/"),
+    url: targetUrl(["ws", "wss", "http", "https"])
+      .default("/")
+      .describe(
+        "Path to request. A full URL, such as `wss://HOST/PATH`, sets `Host`, TLS, SNI and optionally the port",
+      ),
     flow: z
       .array(step)
       .min(1)
       .max(64)
-      .default([{ ping: true }]),
-    headers: requestHeaders.default({}),
-    /** Offered in this order; the server must choose one of them. */
+      .default([{ ping: true }])
+      .describe("Up to 64 steps to run after the handshake"),
+    headers: requestHeaders.default({}).describe("Headers of the handshake, such as `Origin`"),
     subprotocol: z
       .union([subprotocol, z.array(subprotocol).min(1).max(16)])
       .transform((value) => (Array.isArray(value) ? value : [value]))
-      .optional(),
-    tls: tlsOption.optional(),
-    proxy_protocol: proxyProtocolOption.optional(),
-    certificate_expiry_days: certificateExpiryDays.default(14),
-    basic_auth: basicAuth.optional(),
-    /** Re-read when the file changes. */
-    bearer_token_file: absolutePath.optional(),
-    /** A longer message fails the check. */
-    max_payload: byteCount.default(1_048_576),
-    /** Repeat the flow on one connection. Only for services whose responses do not depend on earlier ones. */
-    persistent: z.boolean().default(false),
-    /** A slower flow marks the node degraded. */
-    slow: durationMs.optional(),
+      .optional()
+      .describe("Offered in this order. The server must choose one"),
+    ...connectionOptions,
+    certificate_expiry_days: certificateExpiryDays,
+    basic_auth: basicAuth,
+    bearer_token_file: bearerTokenFile,
+    max_payload: byteCount.default(1_048_576).describe("A larger message fails the check"),
+    persistent: z
+      .boolean()
+      .default(false)
+      .describe(
+        "Repeat the flow on one connection. Only for services whose responses do not depend on earlier ones",
+      ),
+    slow: durationMs.optional().describe("A slower flow degrades the node. Keep it below `timeout`"),
   })
   .superRefine(checkConnection("ws"));
 export type WebsocketOptions = z.infer<typeof websocketOptions>;

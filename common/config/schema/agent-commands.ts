@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { CONFIG_DEFAULTS } from "../defaults.js";
 import { Codec, resolvedPath } from "./codec.js";
 import type { ModelOf } from "./codec.js";
 import { defaulted, key, loadKeys, nullable, optional, section } from "./keys.js";
@@ -13,9 +14,11 @@ const argv = oneOrMore(z.string())
 
 const execKeys = {
   command: key("command", argv).describe("Program and arguments, run without a shell"),
-  cwd: nullable("cwd", resolvedPath),
-  env: defaulted("env", environment, {}),
-  user: nullable("user", userOrUid).describe("Run as this user"),
+  cwd: nullable("cwd", resolvedPath).describe("Working directory. Default: the agent's"),
+  env: defaulted("env", environment, {}).describe("Additional environment variables"),
+  user: nullable("user", userOrUid).describe(
+    "Run as this user. The agent needs the privilege to switch users",
+  ),
 };
 
 export const execCommand = commandSection(execKeys);
@@ -24,18 +27,18 @@ export type ExecCommandConfig = ModelOf<typeof execCommand>;
 export const agentCommand = commandSection({
   ...execKeys,
   timeoutMs: defaulted("timeout", timer, "30s").describe(
-    "A trigger run or restart command is killed after this time",
+    "Kill a trigger run or restart command, and its children, after this time",
   ),
   ports: nullable("ports", portRange).describe(
-    "Port range for servers started with this command, such as 7000-7099",
+    "Ports for the servers that it starts, such as `7000-7099`. A free one replaces `{port}` in `command`",
   ),
-  drainMs: optional("drain", delay).describe(
-    "Time for a server's clients to finish before it gets SIGTERM. Default: 10s",
-  ),
+  drainMs: optional("drain", delay)
+    .showDefault(CONFIG_DEFAULTS.server.drainMs)
+    .describe("Time for a server's clients to finish before it gets SIGTERM"),
   tags: optional("tags", tagList).absentIf([]).describe("Tags of the servers that this command starts"),
-  stopTimeoutMs: optional("stop_timeout", timer).describe(
-    "Time from SIGTERM until a server is killed. Default: 30s",
-  ),
+  stopTimeoutMs: optional("stop_timeout", timer)
+    .showDefault(CONFIG_DEFAULTS.server.stopTimeoutMs)
+    .describe("Time from SIGTERM until a server is killed"),
 });
 export type AgentCommandConfig = ModelOf<typeof agentCommand>;
 

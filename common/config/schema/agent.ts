@@ -41,7 +41,7 @@ export const agentKeys = {
   tls: nullable("tls", tls).describe("mTLS certificates. Required if the coordinators use TLS"),
   /** Present exactly if `tls` is automatic. */
   joinTokenFile: optional("join_token_file", resolvedPath).describe(
-    "File with a token from the coordinators' `agent_token_file`, to join automatically. Default: none",
+    "File with a token from the coordinators' `agent_token_file`, to join automatically. Needs `tls: { ca: FILE }`",
   ),
   zone: defaulted("zone", line.min(1).max(100), "default").describe(
     "Failure domain, such as a rack or data center",
@@ -50,7 +50,7 @@ export const agentKeys = {
     "Labels for selecting this agent in triggers and load balancers",
   ),
   nodes: defaulted("nodes", z.array(agentNode), []).describe(
-    "Local nodes that this agent registers in their clusters",
+    "Local nodes to register. Nodes on this host's addresses count as local without being listed",
   ),
   sources: defaulted("sources", listOf(nodeSource), []).describe(
     "Where this agent finds more nodes: containers, or a watched file",
@@ -59,47 +59,41 @@ export const agentKeys = {
     "Local proxies that this agent configures, by load balancer name",
   ),
   execChecks: defaulted("exec_checks", byName(execCommand), {}).describe(
-    "Commands that exec checks may run on this host, by name",
+    "Commands that `exec` checks may run on this host, by name",
   ),
   commands: defaulted("commands", byName(agentCommand), {}).describe(
     "Commands that triggers, pools and rolling restarts may run on this host, by name",
   ),
   extensions: defaulted("extensions", byName(resolvedPath), {}).describe(
-    "Modules that module checks may load on this host, by name: a file, or an npm package directory",
+    "Files or npm package directories that `module` checks may load on this host, by name",
   ),
-  dns: optionalOr("dns", listenOrOff, CONFIG_DEFAULTS.agent.dns).describe(
-    "Listen address for DNS service discovery: a port, host:port, or false. Default: 127.0.0.1:8600",
-  ),
-  http: optionalOr("http", listenOrOff, CONFIG_DEFAULTS.agent.http).describe(
-    "Listen address for HTTP service discovery: a port, host:port, or false. Default: 127.0.0.1:8601",
-  ),
+  dns: optionalOr("dns", listenOrOff, CONFIG_DEFAULTS.agent.dns)
+    .showDefault()
+    .describe("Address for DNS service discovery"),
+  http: optionalOr("http", listenOrOff, CONFIG_DEFAULTS.agent.http)
+    .showDefault()
+    .describe("Address for HTTP service discovery"),
   datacenter: defaulted("datacenter", datacenter, "dc1").describe(
     "The datacenter that Consul clients see, and that DNS names may contain",
   ),
   dnsConsulDomain: defaulted("dns_consul_domain", z.boolean(), false).describe(
-    "Also answer DNS queries for names under .consul",
+    "Also answer DNS queries for names under `.consul`",
   ),
   recursors: defaulted("recursors", recursors, []).describe(
-    "DNS servers to which the agent forwards queries for names outside .duck: IP or IP:PORT",
+    "Up to 4 DNS servers (`IP` or `IP:PORT`) for names outside `.duck`",
   ),
   dnsTrustedClients: defaulted("dns_trusted_clients", clientNetworks, []).describe(
-    "Networks besides loopback that may use the recursors and get UDP responses of any size",
+    "Networks besides loopback that may use `recursors` and get UDP responses of any size",
   ),
-  consulApi: nullable("consul_api", consulApi).describe(
-    "Consul-compatible discovery API: a port (usually 8500), host:port, or a mapping. Default: off",
-  ),
-  probes: nullable("probes", listenOrOff).describe(
-    "Listen address for the HTTP probes /livez and /readyz: a port, or host:port. Default: off",
-  ),
+  consulApi: nullable("consul_api", consulApi).describe("Serve Consul's discovery API, usually on port 8500"),
+  probes: nullable("probes", listenOrOff).describe("Serve `/livez` and `/readyz` for Kubernetes"),
   preStopSocket: nullable("pre_stop_socket", resolvedPath).describe(
-    "Unix socket on which redis-cli can send PRE-STOP before Redis stops. Default: none",
+    "Unix socket on which the stop hook of Redis sends `PRE-STOP`",
   ),
-  agentCheck: nullable("agent_check", listenOrOff).describe(
-    "Listen address for HAProxy agent checks of local nodes: a port, or host:port. Default: off",
-  ),
+  agentCheck: nullable("agent_check", listenOrOff).describe("Serve HAProxy agent checks for the local nodes"),
   sentinel,
   stateDir: optional("state_dir", resolvedPath).describe(
-    `Persistent directory for the agent's state. Default: ${CONFIG_DEFAULTS.agent.stateDir}, or under ~/.local/state for a regular user`,
+    `Persistent directory for the agent's state. Default: \`${CONFIG_DEFAULTS.agent.stateDir}\`; regular users: as for \`data_dir\``,
   ),
   ...daemonKeys,
 };

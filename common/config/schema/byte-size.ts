@@ -24,13 +24,16 @@ type ByteLimits = {
 
 /** `64KiB`, `1MiB`, `500kB`; a bare number is bytes. Produces bytes. */
 export function byteSize({ minBytes, maxBytes, advice }: ByteLimits) {
-  const size = z.union([z.string(), z.number()]).transform((value, context) => {
-    const match = /^(\d+(?:\.\d+)?)\s*([a-z]*)$/i.exec(String(value).trim());
-    const unit = UNITS[(match?.[2] || "b").toLowerCase()];
-    const bytes = match === null || unit === undefined ? Number.NaN : Math.floor(Number(match[1]) * unit);
-    if (bytes >= minBytes && bytes <= maxBytes) return bytes;
-    return refuseValue(context, `${JSON.stringify(value)} is not a valid size: ${advice}`);
-  });
+  const size = z
+    .union([z.string(), z.number()])
+    .register(z.globalRegistry, { title: "size" })
+    .transform((value, context) => {
+      const match = /^(\d+(?:\.\d+)?)\s*([a-z]*)$/i.exec(String(value).trim());
+      const unit = UNITS[(match?.[2] || "b").toLowerCase()];
+      const bytes = match === null || unit === undefined ? Number.NaN : Math.floor(Number(match[1]) * unit);
+      if (bytes >= minBytes && bytes <= maxBytes) return bytes;
+      return refuseValue(context, `${JSON.stringify(value)} is not a valid size: ${advice}`);
+    });
   return size.register(formats, { format: formatByteSize });
 }
 

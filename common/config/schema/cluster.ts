@@ -30,48 +30,43 @@ const quorum = z.union([z.enum(["majority", "any", "all"]), z.int().min(1).max(9
 
 /** How votes become decisions, and the safeguards against wrong decisions. */
 const policy = section({
-  /** `any` is faster but has more false alarms; `all` is the opposite. */
   quorum: defaulted("quorum", quorum, "majority").describe(
-    "How many of the configured coordinators must vote down to mark a node down",
+    "How many of the configured coordinators must vote a node down. `any` is faster, but raises more false alarms",
   ),
-  /** Disable it only for nodes that flap by design. */
   isDampingEnabled: defaulted("damping", z.boolean(), true).describe(
-    "Flap damping: delay the return of a flapping node to rotation",
+    "Delay the return of a flapping node. Turn it off only for nodes that flap by design",
   ),
-  /** One node is always allowed. The rest must be able to carry the load. */
   removalBudget: defaulted("removal_budget", fraction, 0.34).describe(
-    "Maximum fraction of nodes that leave rotation for being slow or flapping",
+    "Share of the nodes that may leave rotation for being slow or flapping; one node always may. The rest must carry the load",
   ),
   /** Above this share, the observers are more likely at fault than the nodes. */
   panicThreshold: defaulted("panic_threshold", fraction, 0.5).describe(
-    "If more than this fraction of nodes is unhealthy, route to all nodes that are not known to fail",
+    "Panic mode: if a larger share of the nodes is down, route to all nodes that are not known to fail",
   ),
   ejectsOutliers: defaulted("eject_outliers", z.boolean(), false)
     .absentIf(false)
-    .describe(
-      "Take a node out of rotation for a time if it passes its checks but fails requests, unlike its peers",
-    ),
+    .describe("Take a node out of rotation for a time if it passes its checks but fails requests"),
 });
 export type PolicyConfig = ModelOf<typeof policy>;
 
 const incidents = section({
   waitMs: key("wait", durationOr(CONFIG_DEFAULTS.incidents.waitMs, TIMER)).describe(
-    "Send the first notification after a problem has lasted this long. It covers all failures until then",
+    "Notify after a problem has lasted this long. Raise it if short failures resolve by themselves",
   ),
   settleMs: key("settle", durationOr(CONFIG_DEFAULTS.incidents.settleMs, TIMER)).describe(
-    "Resolve the incident after all nodes have been healthy for this long",
+    "Resolve the incident after all nodes have been healthy this long. Raise it if services flap",
   ),
 });
 export type IncidentTimes = ModelOf<typeof incidents>;
 
 const pool = section({
-  start: key("start", name).describe("Name of a command in agent.commands, with `ports`, that starts a node"),
+  start: key("start", name).describe("The entry of `agent.commands` that starts a server. It needs `ports`"),
   maxPerAgent: defaulted("max_per_agent", z.int().min(1).max(1_000), 3).describe(
-    "Maximum number of nodes that one agent starts for this cluster",
+    "Most servers that one agent starts for this cluster",
   ),
-  startTimeoutMs: optional("start_timeout", timer).describe(
-    "Time for a new server to accept connections before it is stopped. Default: 90s",
-  ),
+  startTimeoutMs: optional("start_timeout", timer)
+    .showDefault(CONFIG_DEFAULTS.server.startTimeoutMs)
+    .describe("Stop a new server that does not accept connections within this time"),
 });
 
 const agentPattern = z
@@ -100,18 +95,18 @@ const balancers = new Codec(
 const count = z.int().min(0).max(100_000);
 
 export const clusterKeys = {
-  type: key("type", clusterType).describe("Protocol of the nodes"),
+  type: key("type", clusterType).describe("Protocol of the nodes. The `clusterduck-` names are aliases"),
   nodes: defaulted("nodes", z.array(node), []).describe(
-    "Nodes of the cluster. Nodes can also be added at runtime",
+    "Addresses, or mappings with `addr`. `duckctl nodes add` and agents can add more",
   ),
   /** If absent, see `declaration-rules.ts`. */
-  agents: optional("agents", agents).describe("Agents that may register additional nodes. * is a wildcard"),
+  agents: optional("agents", agents).describe("Agents that may register nodes; `*` is a wildcard"),
   checks: defaulted("health_checks", listOf(check), []).describe(
     "Health checks. A node is healthy when all of them pass",
   ),
   triggers: defaulted("triggers", listOf(trigger), []).describe("Actions to run on events of this cluster"),
   notifications: optional("notifications", receiverNames).describe(
-    "Top-level receivers that this cluster notifies, or false for none. Default: all",
+    "Top-level receivers to notify, or `false` for none. Default: all",
   ),
   balancers: defaulted("balancers", balancers, []).describe("Load balancers that route to this cluster"),
   tags: optional("tags", tagList)
@@ -121,19 +116,19 @@ export const clusterKeys = {
     "Put spare nodes in rotation when fewer nodes than this are healthy",
   ),
   minSpareNodes: defaulted("min_spare_nodes", count, 0).describe(
-    "Warn when fewer spare nodes than this are left",
+    "Warn in `duckctl status` when fewer spare nodes are left",
   ),
   pool: optional("pool", pool).describe(
-    "Let agents start nodes to reach min_active_nodes and min_spare_nodes",
+    "Let agents start and stop servers to match `min_active_nodes` and `min_spare_nodes`",
   ),
   purgeUnavailableMs: nullable("purge_unavailable", duration({ minMs: 1000 })).describe(
-    "Remove nodes that have been down for this long",
+    "Remove nodes that stay down this long, unless most nodes are down",
   ),
   failover: defaulted("failover", z.enum(["auto", "manual", "observe", "off"]), "manual")
     .absentIf("manual")
     .printedIfAbsent("manual")
     .describe(
-      "Redis: replace a failed primary automatically (auto), only on request (manual), or never (off). observe changes nothing, and records what auto would have done",
+      "Redis: replace a failed primary automatically, only on request, or never. `observe` only records what `auto` would do",
     ),
   failoverPolicy: optional("failover_policy", failoverPolicy)
     .printedIfAbsent(CONFIG_DEFAULTS.failover)
@@ -142,10 +137,10 @@ export const clusterKeys = {
     .absentIf(true)
     .printedIfAbsent(true)
     .describe(
-      "Redis: if no coordinator is reachable, the primary keeps accepting writes while its promotable replicas replicate from it",
+      "Redis with `failover: auto`: without coordinators, the primary accepts writes while its promotable replicas replicate from it",
     ),
   passWithoutChecks: defaulted("pass_without_checks", z.boolean(), false).describe(
-    "Treat nodes as healthy if the cluster has no health checks",
+    "Without health checks, treat the nodes as healthy instead of unknown",
   ),
   policy: defaulted("policy", policy, {}).describe(
     "Quorum, flap damping and limits on how many nodes leave rotation",

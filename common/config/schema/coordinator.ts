@@ -27,59 +27,58 @@ const group = z.string().regex(/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$/, "expected a
 export const coordinatorKeys = {
   id: optional("id", name).describe("Unique ID of this coordinator. Default: the host name"),
   dataDir: optional("data_dir", resolvedPath).describe(
-    `Persistent directory for the replicated log. Default: ${COORDINATOR.dataDir}, or under ~/.local/state for a regular user`,
+    `Persistent directory for the replicated log. Default: \`${COORDINATOR.dataDir}\`; regular users: under \`$XDG_STATE_HOME\` or \`~/.local/state\``,
   ),
   grpc: defaulted("listen", listen, `${COORDINATOR.grpc.host}:${COORDINATOR.grpc.port}`).describe(
-    "gRPC listen address for agents and duckctl: a port, or host:port",
+    "gRPC address for agents and `duckctl`",
   ),
-  http: optionalOr("http", listenOrOff, COORDINATOR.http).describe(
-    "Listen address of the HTTP API and web UI: a port, host:port, or false. Default: 127.0.0.1:8484",
-  ),
+  http: optionalOr("http", listenOrOff, COORDINATOR.http)
+    .showDefault()
+    .describe("Address of the web UI, the HTTP API and metrics"),
   httpTls: nullable("http_tls", httpTls).describe(
-    "Certificate for `http` on a non-loopback address, such as one that browsers trust. Default: the `tls` certificate",
+    "Certificate that browsers trust, for `http` on a non-loopback address. Default: the one in `tls`",
   ),
   sentinel,
   controlGroup: optional("control_group", group).describe(
-    "Unix group that may control this coordinator locally. Default: only the user that runs it",
+    "Unix group or GID that may also control this coordinator locally",
   ),
   advertise: nullable("advertise", peer).describe(
-    "host:port that agents connect to. Default: the listen address",
+    "`host:port` that agents connect to. Default: `listen`, with a host address in place of a wildcard",
   ),
   tls: nullable("tls", tls).describe("mTLS certificates. Required to listen on a non-loopback address"),
   caKey: nullable("ca_key", resolvedPath).describe(
-    "Private key of the CA in `tls`, with which the coordinator issues or renews its certificate. A new coordinator with a valid join token receives a copy. Default: none",
+    "Private key of the CA, with which the coordinator issues and renews its certificate. A joining coordinator receives a copy",
   ),
   tlsHosts: defaulted("tls_hosts", oneOrMore(certifiedHost), []).describe(
     "More host names and IP addresses for the certificate that the coordinator issues from `ca_key`",
   ),
   agentTokenFile: optional("agent_token_file", resolvedPath).describe(
-    "File with the shared tokens that let agents join, one per line. Default: none",
+    "Tokens that let agents join, one per line",
   ),
   adminTokenFile: optional("admin_token_file", resolvedPath).describe(
-    "File with access tokens for the admin role, one per line. Default: none",
+    "Tokens for the `admin` role, one per line",
   ),
   metricsTokenFile: optional("metrics_token_file", resolvedPath).describe(
-    "File with bearer tokens for /metrics only, one per line. Default: none",
+    "Tokens for `/metrics` only, one per line",
   ),
   ...daemonKeys,
-  /** Larger values slow down restarts; smaller ones cause more snapshots. */
   snapshotEntries: defaulted("snapshot_entries", z.int().min(100).max(10_000_000), 10_000).describe(
-    "Number of log entries after which a snapshot is taken",
+    "Log entries between snapshots. A larger number slows down restarts",
   ),
   triggerStopTimeoutMs: defaulted("trigger_stop_timeout", delay, "5s").describe(
     "Time that running trigger commands get to finish when the coordinator stops",
   ),
   agentHeartbeatMs: nullable("agent_heartbeat", duration({ minMs: 1_000, maxMs: 60_000 })).describe(
-    "Heartbeat interval of agents. Default: 1s up to 200 agents, rising to 10s at 2000",
+    "Heartbeat interval of agents, which may miss three. Default: `1s` up to 200 agents, rising to `10s` at 2,000",
   ),
   streamWorkers: nullable("stream_workers", z.int().min(0).max(64)).describe(
-    "Worker processes for agent TLS connections. Default: one per 2000 agents, above 2000 agents",
+    "Processes for the agents' TLS connections in large fleets. Default: one per 2,000 agents, above 2,000",
   ),
   kubernetes: optional("kubernetes", kubernetes).describe(
     "Kubernetes Services that the leader updates, and StatefulSets whose size it follows",
   ),
   store: nullable("store", store).describe(
-    "External store for the coordinators' state. Default: the built-in Raft log in `data_dir`",
+    "External store for the coordinators' state, instead of the built-in Raft log",
   ),
 };
 
@@ -91,26 +90,32 @@ const passphrase = z
   .max(1_000);
 
 const raftKeys = {
-  address: optionalOr("address", secureListen, { ...RAFT.address, isTls: false }).describe(
-    "Listen address for the other coordinators. Default: 127.0.0.1:9910",
+  address: optionalOr("address", secureListen, { ...RAFT.address, isTls: false })
+    .showDefault()
+    .describe("Listen address for the other coordinators"),
+  tls: optional("tls", tlsPattern).describe(
+    `Path pattern of the certificates, instead of \`coordinator.tls\`. Default: \`${RAFT.tls}\` with a non-loopback \`tls://\` address`,
   ),
-  tls: optional("tls", tlsPattern).describe("Path pattern of the certificates. Default: clusterduck.%s"),
   passphrase: optional("passphrase", passphrase).describe(
-    "Secret shared by all coordinators. Prefer passphrase_file or ${VAR}",
+    `Secret of at least ${PASSPHRASE_LENGTH_MIN} characters that all coordinators share`,
   ),
-  passphraseFile: optional("passphrase_file", resolvedPath).describe("File that contains the passphrase"),
+  passphraseFile: optional("passphrase_file", resolvedPath).describe(
+    "File with the secret, instead of `passphrase`",
+  ),
   bootstrap: defaulted("bootstrap", oneOrMore(peer), []).describe(
     "Addresses of some or all of the other coordinators",
   ),
   advertise: nullable("advertise", peer).describe(
-    "host:port that the other coordinators connect to. Default: the listen address",
+    "`host:port` that the other coordinators connect to. Default: `address`",
   ),
   heartbeatMs: nullable(
     "heartbeat_interval",
     duration({ minMs: 5, maxMs: 10_000 }).register(hints, { hint: "subsecond" }),
-  ).describe(
-    "Heartbeat interval of the leader. Use the same value on all coordinators. Default: 100ms, and 600ms while nothing changes",
-  ),
+  )
+    .showDefault(RAFT.heartbeatMs)
+    .describe(
+      "Heartbeat interval of the leader; the same on all coordinators. If unset, an idle leader slows to 600 ms, at most 60% of `election_timeout`",
+    ),
   electionMs: key("election_timeout", durationOr(RAFT.electionMs, { minMs: 50, maxMs: 50_000 })).describe(
     "Time without a heartbeat before a leader election starts. At least 5 heartbeat intervals",
   ),
@@ -118,16 +123,21 @@ const raftKeys = {
     "replace_dead_after",
     duration({ minMs: 5_000, maxMs: 365 * DAY_MS }),
   ).describe(
-    "Remove a coordinator that has been unreachable for this long, once a replacement has joined. Default: never",
+    "Remove a coordinator that is unreachable this long, once a replacement has joined. With a passphrase, also lets coordinators rejoin automatically",
   ),
 };
 
 /** An entry of `transports`, the original clusterduck's syntax for the coordinator's listeners. */
 export const transport = byType([
-  section({ type: key("type", z.literal("raft")), ...raftKeys }),
   section({
-    type: key("type", z.literal("http")),
-    listen: key("listen", listen).describe("Listen address: a port, or host:port"),
+    type: key("type", z.literal("raft")).describe("The built-in Raft log, with several coordinators"),
+    ...raftKeys,
+  }),
+  section({
+    type: key("type", z.literal("http")).describe(
+      "The original clusterduck's form of `coordinator.http`; set only one of them",
+    ),
+    listen: key("listen", listen).describe("Address of the web UI and the HTTP API"),
   }),
 ]);
 

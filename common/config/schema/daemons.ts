@@ -9,6 +9,7 @@ import { address, listen } from "./values.js";
 /** A coordinator's address. A scheme is accepted, because the original clusterduck uses `tls://host:port`. */
 export const peer = z
   .string()
+  .register(z.globalRegistry, { title: "address" })
   .transform((text) => text.replace(/^(tls|https?|grpcs?):\/\//, ""))
   .pipe(address);
 
@@ -27,11 +28,13 @@ export function listenerSection<Keys extends KeyTable>(keys: Keys) {
 }
 
 export const daemonKeys = {
-  logDir: nullable("log_dir", resolvedPath).describe("Directory for log files. Default: standard error"),
+  logDir: nullable("log_dir", resolvedPath).describe(
+    "Directory for the logs with `-d`; otherwise they go to standard error. Default: `log` in `data_dir` or `state_dir`",
+  ),
   pidFile: nullable("pid_file", resolvedPath).describe(
-    "PID file, written when ready and removed on exit. Default: none",
+    "Written when ready, and removed on exit. Default: with `-d`, in `data_dir` or `state_dir`",
   ),
   autoReload: optional("auto_reload", z.boolean()).describe(
-    "Reload this file when it changes. Default: only in a ConfigMap or Secret volume",
+    "Reload this file when it changes. Default: `true` in a ConfigMap or Secret volume",
   ),
 };

@@ -8,6 +8,8 @@ import { isDeepStrictEqual } from "node:util";
 import * as z from "zod";
 import { Codec, printValue } from "./codec.js";
 import type { ModelOf, SchemaOf, ValueType } from "./codec.js";
+import { shownDefaults } from "./hints.js";
+import type { ShownDefault } from "./hints.js";
 import type { Place } from "./place.js";
 
 /** A required key, or one whose schema has its own default. */
@@ -70,9 +72,15 @@ class Key<Name extends string, Parsed, Model> {
     this.#fallback = fallback;
   }
 
-  /** The text that editors show. */
+  /** The text that editors and the reference show. If the default is not a fixed value, end with `. Default: TEXT`. */
   describe(description: string): this {
     this.schema = this.schema.describe(description);
+    return this;
+  }
+
+  /** Shows a default in editors and in the reference, without changing the model. By default, that of `optionalOr`. */
+  showDefault(value = this.#fallback as ShownDefault): this {
+    shownDefaults.add(this.schema, { value });
     return this;
   }
 

@@ -17,32 +17,34 @@ export type NodeConfig = {
 const flag = z.boolean();
 const count = z.int().min(0);
 /** Not parsed, because it is copied to the proxy's file in the proxy's own syntax. */
-const proxyTime = z.union([line, z.int().min(0)], "expected a duration such as 10s");
+const proxyTime = z
+  .union([line, z.int().min(0)], "expected a duration such as 10s")
+  .register(z.globalRegistry, { title: "nginx time" });
 const anyScalar = z.union([line, z.number(), z.boolean()], "expected text, a number, true or false");
 
 const attributeShape = {
-  disabled: flag.optional().describe("Keep the node out of rotation until an operator enables it"),
-  spare: flag.optional().describe("Keep the node in reserve until min_active_nodes needs it"),
-  comment: line.optional().describe("Free-form note"),
+  disabled: flag.optional().describe("Keep the node out of rotation until `duckctl nodes enable`"),
+  spare: flag.optional().describe("Keep the node in reserve for `min_active_nodes`"),
+  comment: line.optional().describe("Note that is appended to the node's server line"),
   weight: count
     .max(65_535)
     .optional()
     .describe("Share of the traffic relative to the other nodes. HAProxy's maximum is 256"),
-  maxconn: count.optional().describe("HAProxy: maximum concurrent connections"),
+  maxconn: count.optional().describe("HAProxy and Envoy: connection limit; further requests are queued"),
   cookie: anyScalar.optional().describe("HAProxy: cookie value that routes to this node"),
-  check: flag.optional().describe("HAProxy: enable its own health check for this server"),
-  backup: flag.optional().describe("Use the node only when all other nodes are unavailable"),
-  max_conns: count.optional().describe("nginx: maximum concurrent connections"),
-  max_fails: count.optional().describe("nginx: failures within fail_timeout before the server is skipped"),
+  check: flag.optional().describe("HAProxy: turn its own check of this server on or off"),
+  backup: flag.optional().describe("Use the node only when all others are unavailable, one backup at a time"),
+  max_conns: count.optional().describe("nginx: connection limit; further requests get 502"),
+  max_fails: count.optional().describe("nginx: failures within `fail_timeout` before the server is skipped"),
   fail_timeout: proxyTime
     .optional()
     .describe("nginx: how long failures count, and how long the server is skipped"),
-  route: line.optional().describe("nginx: route name"),
-  service: line.optional().describe("nginx: SRV service name"),
-  slow_start: proxyTime.optional().describe("nginx: time over which the weight ramps up"),
-  down: flag.optional().describe("nginx: mark as permanently down"),
-  resolve: flag.optional().describe("nginx: re-resolve the host name when its addresses change"),
-  drain: flag.optional().describe("nginx: drain the server; rendered as down"),
+  route: line.optional().describe("nginx Plus: route name"),
+  service: line.optional().describe("nginx 1.27.3 or later: SRV service name"),
+  slow_start: proxyTime.optional().describe("nginx Plus: time over which the weight ramps up"),
+  down: flag.optional().describe("nginx: send no traffic"),
+  resolve: flag.optional().describe("nginx 1.27.3 or later: follow changes of the host name's addresses"),
+  drain: flag.optional().describe("nginx: same as `down`"),
 };
 
 /** A node's attributes without its address, for commands. The rules are the same as in a file. */
@@ -51,7 +53,7 @@ export const nodeAttributes = z.object(attributeShape).catchall(anyScalar).super
 /** A node with attributes. Known attributes are validated; custom ones accept any scalar. */
 export const nodeObject = z
   .object({
-    addr: nodeAddr.describe("host:port, [v6]:port or unix:/path"),
+    addr: nodeAddr.describe("Where the node listens. An address may appear in several clusters"),
     tags: z
       .union([tagList, line, z.number(), z.boolean()], "expected a list of tags")
       .optional()

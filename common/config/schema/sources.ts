@@ -26,11 +26,9 @@ const dockerSource = section({
 export type DockerSourceConfig = ModelOf<typeof dockerSource>;
 
 const fileSource = section({
-  type: key("type", z.literal("file")).describe("A list of targets in the format of Prometheus's file_sd"),
-  path: key("path", resolvedPath).describe("JSON or YAML file to watch"),
-  cluster: nullable("cluster", name).describe(
-    "Cluster of the targets that have no clusterduck_cluster label",
-  ),
+  type: key("type", z.literal("file")).describe("A list of targets in the format of Prometheus's `file_sd`"),
+  path: key("path", resolvedPath).describe("JSON or YAML file to watch. Its name may have wildcards"),
+  cluster: nullable("cluster", name).describe("Cluster of the targets without a `clusterduck_cluster` label"),
 });
 export type FileSourceConfig = ModelOf<typeof fileSource>;
 

@@ -23,7 +23,7 @@ const prefix = line.regex(/^\/[A-Za-z0-9_./-]*[A-Za-z0-9_-]$/, {
 const pem = new Codec(certificate, resolvePem);
 const tls = section({
   ca: nullable("ca", pem).describe("CA of etcd's certificates. Default: the system CAs"),
-  cert: optional("cert", pem).describe("Client certificate for etcd. Default: none"),
+  cert: optional("cert", pem).describe("Client certificate for etcd"),
   key: optional("key", new Codec(privateKeyPath, resolvedPath.load)).describe("Path of the private key"),
 })
   .check(({ cert, key }, report) => {
@@ -33,16 +33,16 @@ const tls = section({
   .map(({ cert, key, ...rest }) => ({ ...rest, own: cert && key ? { cert, key } : null }));
 
 const etcd = section({
-  endpoints: key("endpoints", endpoints).describe("etcd client endpoints: host:port or https://host:port"),
+  endpoints: key("endpoints", endpoints).describe("Client endpoints: `host:port` or `https://host:port`"),
   tls: optional("tls", tls).describe("TLS settings for the connection to etcd"),
   user: optional("user", line.min(1).max(200)).describe("User name, if etcd requires authentication"),
   passwordFile: optional("password_file", resolvedPath).describe("File that contains the password of `user`"),
   prefix: defaulted("prefix", prefix, "/clusterduck").describe(
     "Key prefix. Each clusterduck installation needs its own",
   ),
-  compacts: optional("compact", z.boolean()).describe(
-    "Compact etcd's history. Set it to false if etcd compacts automatically. Default: true",
-  ),
+  compacts: optional("compact", z.boolean())
+    .showDefault(true)
+    .describe("Compact etcd's history. Turn it off if etcd compacts automatically"),
 })
   .check(({ user, password_file }, report) => {
     if ((user === undefined) !== (password_file === undefined))
@@ -59,5 +59,5 @@ export type EtcdConfig = ModelOf<typeof etcd>;
 
 /** The external store for the coordinators' state. */
 export const store = section({
-  etcd: key("etcd", etcd).describe("Store the state in an existing etcd, version 3.4 or later"),
+  etcd: key("etcd", etcd).describe("An existing etcd, version 3.4 or later; the same for all coordinators"),
 }).map(({ etcd }) => etcd);

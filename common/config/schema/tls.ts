@@ -55,8 +55,8 @@ export function filesOfPattern(pattern: string): TlsConfig {
 
 /** A server certificate. There is no `ca`, because the clients decide which CAs they trust. */
 export const httpTls = section({
-  cert: key("cert", resolvedPath).describe("Path of the certificate, including intermediate certificates"),
-  key: key("key", resolvedPath).describe("Path of the private key"),
+  cert: key("cert", resolvedPath).describe("Certificate, followed by its chain"),
+  key: key("key", resolvedPath).describe("Its private key"),
 });
 
 /** With `ca` alone, the program obtains its own certificate. */
@@ -72,12 +72,18 @@ export const tls = z.union([
   tlsPattern.transform(filesOfPattern),
   z
     .strictObject({
-      ca: certificate.optional().describe("Trusted CA certificates: a path, or PEM text"),
-      cert: certificate.optional().describe("Certificate of this coordinator or agent: a path, or PEM text"),
-      key: privateKeyPath.optional().describe("Path of the private key"),
-      ca_file: file.optional().describe("Alias of ca"),
-      cert_file: file.optional().describe("Alias of cert"),
-      key_file: file.optional().describe("Alias of key"),
+      ca: certificate.optional().describe("Trusted CAs, as a path or PEM text. Always required"),
+      cert: certificate
+        .optional()
+        .describe("The `member` or `agent` certificate that lists this `id`, as a path or PEM text"),
+      key: privateKeyPath
+        .optional()
+        .describe(
+          "Path of the unencrypted private key. It cannot be inline, because the configuration is replicated",
+        ),
+      ca_file: file.optional().describe("Alias of `ca`"),
+      cert_file: file.optional().describe("Alias of `cert`"),
+      key_file: file.optional().describe("Alias of `key`"),
     })
     .transform((given, context): TlsEntry => {
       const pick = (part: keyof TlsConfig): string => {

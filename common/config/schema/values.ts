@@ -25,9 +25,16 @@ export function duration(limits: Partial<DurationLimits> = {}) {
   const bounds: DurationLimits = { minMs: limits.minMs ?? 0, maxMs: limits.maxMs ?? LONGEST_DURATION_MS };
   return z
     .union([z.string(), z.number()], "expected a duration such as 500ms, 10s or 1m30s")
+    .register(z.globalRegistry, { title: durationTitle(bounds) })
     .register(hints, { hint: "duration" })
     .transform((value, context) => tryParse(context, () => parseDuration(value, bounds)))
     .register(formats, { format: formatDuration });
+}
+
+/** Names only the limits that a sensible value can exceed. */
+function durationTitle({ minMs, maxMs }: DurationLimits): string {
+  if (maxMs < DAY_MS) return `duration ${formatDuration(minMs)} to ${formatDuration(maxMs)}`;
+  return minMs > 1 ? `duration from ${formatDuration(minMs)}` : "duration";
 }
 
 /** Limits of durations that become timers. More than a day is probably a mistake in the unit. */
@@ -45,10 +52,14 @@ export function durationOr(defaultMs: number, limits?: Partial<DurationLimits>) 
 /** `host:port`, `[v6]:port`, `tcp://…`, `unix:/path` or `/path`. Produces the canonical text. */
 export const address = z
   .string()
+  .register(z.globalRegistry, { title: "address" })
   .transform((text, context) => tryParse(context, () => canonicalAddress(text)));
 
 /** A node's address, which other hosts must be able to connect to. */
-export const nodeAddr = z.string().transform((text, context) => tryParse(context, () => nodeAddress(text)));
+export const nodeAddr = z
+  .string()
+  .register(z.globalRegistry, { title: "address" })
+  .transform((text, context) => tryParse(context, () => nodeAddress(text)));
 
 const CONTROL = /[\u0000-\u001f\u007f-\u009f\u2028\u2029]/;
 
@@ -64,7 +75,10 @@ export const webUrl = line.refine(
 );
 
 /** A file system path. A relative path is resolved against the configuration file's directory. */
-export const path = line.min(1).register(hints, { hint: "path" });
+export const path = line
+  .min(1)
+  .register(hints, { hint: "path" })
+  .register(z.globalRegistry, { title: "path" });
 
 /** A user-chosen name, such as that of a check, trigger, load balancer or command. */
 export const name = z
@@ -78,6 +92,7 @@ export const name = z
 /** `0.34` or `34%`. Produces a number from 0 to 1. */
 export const fraction = z
   .union([z.string(), z.number()], "expected a fraction such as 0.34 or 34%")
+  .register(z.globalRegistry, { title: "fraction" })
   .transform((value, context) => {
     const match = /^(\d+(?:\.\d+)?) ?(%?)$/.exec(String(value).trim());
     const number = match === null ? Number.NaN : Number(match[1]) / (match[2] === "%" ? 100 : 1);
@@ -142,11 +157,15 @@ export const opaqueOptions = z
 
 export const userOrUid = z
   .union([z.string(), z.number()], "expected a user name or UID")
+  .register(z.globalRegistry, { title: "name or UID" })
   .transform(String)
   .refine((text) => /^([a-z_][a-z0-9_.-]{0,31}\$?|\d{1,10})$/i.test(text), "is not a valid user name or UID");
 
 /** A port, or host and port. Port 0 picks a free port. cross-checks.ts enforces the loopback rule. */
-export const listen = z.union([z.string(), z.number()], "expected a port, or host:port").transform(toListen);
+export const listen = z
+  .union([z.string(), z.number()], "expected a port, or host:port")
+  .register(z.globalRegistry, { title: "listen" })
+  .transform(toListen);
 
 /** Like `listen`, but also reports whether the address starts with `tls://`. */
 export const secureListen = listen.in.transform((value, context) => ({
@@ -168,6 +187,7 @@ function toListen(value: string | number, context: z.RefinementCtx): ListenConfi
 /** `7000-7099`, or one port. */
 export const portRange = z
   .union([z.string(), z.number()], "expected a port range such as 7000-7099")
+  .register(z.globalRegistry, { title: "port range" })
   .transform((value, context): PortRange => {
     const match = /^(\d{1,5})(?: ?- ?(\d{1,5}))?$/.exec(String(value).trim());
     const first = Number(match?.[1]);

@@ -1,5 +1,6 @@
 import { parseAlgorithm } from "../../../common/config/proxies/algorithm.js";
 import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
+import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import type { JsonObject } from "../../../common/config/json.js";
 import type { BalancerConfig, EnvoyConfig } from "../../../common/config/schema/balancers/balancer.js";
 import type { Protocol } from "../../../common/config/proxies/protocol.js";
@@ -30,12 +31,6 @@ export type ClusterPlan = {
   readonly hasLegacyProtocols: boolean;
 };
 
-/**
- * A request takes up to this much memory until its response starts. Envoy already allows that much for an HTTP/2 stream,
- * but only 1 MiB for HTTP/1.
- */
-const RETRY_BUFFER_BYTES = 16 * 2 ** 20;
-
 export function clusterPlanOf(view: BalancerView, cluster: ClusterSlice, protocol: Protocol): ClusterPlan {
   const { balancer, hasLegacySettings = false, hasLegacyProtocols = false } = view;
   const lbPolicy = balancer.envoy?.lbPolicy ?? null;
@@ -46,7 +41,7 @@ export function clusterPlanOf(view: BalancerView, cluster: ClusterSlice, protoco
     : lbSettingsOf(algorithm, balancer.slowStartMs);
   const retryBufferBytes = view.hasLegacyRetries
     ? null
-    : (balancer.envoy?.retryBufferBytes ?? RETRY_BUFFER_BYTES);
+    : (balancer.envoy?.retryBufferBytes ?? CONFIG_DEFAULTS.balancer.retryBufferBytes);
   // An Envoy that skipped a shard would store its keys where other Envoys do not look.
   const skipping = isSharded ? null : envoySkippingOf(cluster, protocol, balancer);
   const rampsReturns = balancer.slowStartMs > 0 && view.clusters.some(({ skipsFailing }) => skipsFailing);

@@ -1,6 +1,12 @@
 import * as z from "zod";
 import { formatAddress } from "../../../model/address.js";
-import { DEFAULT_ALGORITHM, DEFAULT_SLOW_START_MS, hasDefaultSlowStart } from "../../defaults.js";
+import { formatDuration } from "../../../text/duration.js";
+import {
+  CONFIG_DEFAULTS,
+  DEFAULT_ALGORITHM,
+  DEFAULT_SLOW_START_MS,
+  hasDefaultSlowStart,
+} from "../../defaults.js";
 import { parseAlgorithm } from "../../proxies/algorithm.js";
 import { parseBind } from "../../proxies/bind.js";
 import { PROXY_RULES } from "../../proxies/proxy-rules.js";
@@ -57,30 +63,31 @@ const retryBuffer = byteSize({
 /** The uppercase values are Envoy's own enum names. */
 const envoyKeys = {
   admin: nullable("admin", adminAddress).describe(
-    "Envoy: address of the admin interface, such as 127.0.0.1:9901",
+    "Envoy: address of the admin interface, such as `127.0.0.1:9901`",
   ),
-  /** Raise it for nodes with high latency. */
-  connectTimeoutMs: optionalOr("connect_timeout", timer, 1_000).describe(
-    "Envoy: connection timeout, after which another node is tried. Default: 1s",
-  ),
-  retryBufferBytes: optional("retry_buffer", retryBuffer).describe(
-    "Envoy: largest request body that is kept in memory for a retry on another node. Default: 16MiB",
-  ),
-  opTimeoutMs: optionalOr("op_timeout", timer, 5_000).describe(
-    "Envoy with lb_policy: timeout of a Redis command. Default: 5s",
-  ),
-  dnsType: optionalOr("dns_type", z.enum(["STRICT_DNS", "LOGICAL_DNS"]), "STRICT_DNS").describe(
-    "Envoy: DNS discovery type for host names that no health check has resolved. Default: STRICT_DNS",
-  ),
+  connectTimeoutMs: optionalOr("connect_timeout", timer, 1_000)
+    .showDefault()
+    .describe("Envoy: try another node after this time. Raise it for distant nodes"),
+  retryBufferBytes: optional("retry_buffer", retryBuffer)
+    .showDefault(CONFIG_DEFAULTS.balancer.retryBufferBytes)
+    .describe("Envoy: largest request body that is always kept for a retry"),
+  opTimeoutMs: optionalOr("op_timeout", timer, 5_000)
+    .showDefault()
+    .describe("Envoy with `lb_policy`: timeout of a Redis command"),
+  dnsType: optionalOr("dns_type", z.enum(["STRICT_DNS", "LOGICAL_DNS"]), "STRICT_DNS")
+    .showDefault()
+    .describe(
+      "Envoy: discovery of host names that no check has resolved. `LOGICAL_DNS` applies to clusters of one node",
+    ),
   lbPolicy: nullable("lb_policy", z.enum(["MAGLEV", "RING_HASH"])).describe(
-    "Envoy: shard the keys of a Redis cluster across its nodes with this hash policy",
+    "Envoy: shard Redis keys across the nodes with this hash policy",
   ),
 };
 export type EnvoyConfig = FieldsOf<typeof envoyKeys>;
 
 const hostKeys = {
   path: optional("path", filePath).describe(
-    "The file to write. With type template, also a mapping of names to paths",
+    "The file to write; required with `deliver: local`. Type `template` also accepts paths by name",
   ),
   ...targetKeys,
 };
@@ -88,64 +95,68 @@ const hostKeys = {
 /** Keys that select which process writes the file. */
 const deliveryKeys = {
   deliver: optional("deliver", z.enum(["local", "agents"])).describe(
-    "Where the file is written: on the coordinator's host (local), or by every agent that declares the proxy (agents). Default: local if path is set",
+    "Who writes the file: the coordinator on its own host, or the agents that declare the proxy. Default: `local` with `path`, else `agents`",
   ),
   agents: optional("agents", agentSelector).describe(
-    "Label selector: only matching agents that declare the proxy write the file",
+    "With `deliver: agents`, only the agents with these labels write the file",
   ),
 };
 
 const balancerKeys = {
-  type: key("type", proxyType).describe("Load balancer type"),
-  clusters: optional("clusters", oneOrMore(z.string())).describe("Clusters to route to, in order"),
+  type: key("type", proxyType).describe("The proxy to configure. `template` renders any other file"),
+  clusters: optional("clusters", oneOrMore(z.string())).describe(
+    "Clusters to route to, in order. Default: the enclosing cluster",
+  ),
   mode: optional("mode", z.enum(["file", "include", "marker", "ads"])).describe(
-    "What clusterduck manages. file: the whole file; include: a separate file next to yours; marker: the lines between #<servers> and #</servers>; ads: no file, Envoy uses xDS. Default: include, or ads for Envoy",
+    "What clusterduck manages: the whole `file`, an `include` file next to yours, the lines between `#<servers>` and `#</servers>` (`marker`), or Envoy over xDS (`ads`). Default: `include`; Envoy: `ads`",
   ),
   ...deliveryKeys,
   ...hostKeys,
-  bind: optional("bind", frontendBind).describe(
-    "Listen address if there is only one cluster. Shorthand for frontends",
-  ),
+  bind: optional("bind", frontendBind).describe("Shorthand for the frontend of a single cluster"),
   /** The key is the cluster's name, unless the frontend sets `cluster` or `routes`. */
   frontends: defaulted("frontends", frontends, {})
     .printedIfEmpty()
-    .describe("With mode file or ads: listen addresses, each with a cluster or with routes"),
+    .describe("With mode `file` or `ads`: listeners by name"),
   algorithm: defaulted("algorithm", algorithm, DEFAULT_ALGORITHM).describe(
-    "Load balancing algorithm, in HAProxy balance syntax for every type",
+    "How to choose a node: `roundrobin`, `leastconn`, `source`, `random`, `uri`, `hdr(NAME)` or `url_param NAME`. HAProxy accepts its other `balance` algorithms too",
   ),
   protocol: nullable("protocol", z.enum(["http", "tcp"])).describe(
-    "Proxy in HTTP or TCP mode. Default: derived from the cluster type",
+    "Proxy in HTTP or TCP mode. Default: by cluster type",
   ),
   globalOptions: defaulted("global", lines, []).describe(
-    "Extra process-wide directives, in the proxy's own syntax",
+    "With `mode: file`: lines for HAProxy's `global` section or nginx's top level",
   ),
   defaultsOptions: defaulted("defaults", lines, []).describe(
-    "Extra directives for HAProxy's defaults section or nginx's http block",
+    "With `mode: file`: lines for HAProxy's `defaults` section or nginx's `http` block",
   ),
-  backendOptions: defaulted("options", lines, []).describe("Extra directives for every backend or upstream"),
+  backendOptions: defaulted("options", lines, []).describe(
+    "Lines for every backend or upstream, in the proxy's own syntax",
+  ),
   check: optional("check", z.union([z.boolean(), fileCheck])).describe(
-    "By default, a proxy with mode file or ads skips servers that fail its own check, but never all. true lets it skip all, and false none. With type template: a command that validates the new file ($FILE)",
+    "If unset, a proxy with mode `file` or `ads` skips servers that fail its own check, but never all. `true` lets it skip all, and `false` none. Type `template`: a command that validates `$FILE` or `$FILES`",
   ),
   agentCheckPort: optional("agent_check", z.int().min(1).max(65_535)).describe(
     "HAProxy: port of the agent check on each node's host, a fallback for when the coordinators are unavailable",
   ),
   template: optionalOr("template", oneOrNamed(z.string().min(1).max(1_000_000)), "").describe(
-    "With type template: the Liquid template, or a mapping of names to templates",
+    "Type `template`: the Liquid template, or templates by name",
   ),
   mayBeEmpty: defaulted("may_be_empty", z.boolean(), false).describe(
     "Render the file even if none of its clusters has a node",
   ),
-  /** The weight ramps from 10% to 100%, so that the node's caches can warm up. 0 gives it full weight immediately. */
+  /** The weight ramps from 10% to 100%. 0 gives it full weight immediately. */
   slowStartMs: optional("slow_start", delay).describe(
-    "Time over which a recovered node's weight ramps up. Default: none if the proxy skips failing servers, otherwise 30s",
+    `Ramp up a recovered node's weight over this time, so that its caches warm up. Default: none if the proxy skips failing servers, else \`${formatDuration(DEFAULT_SLOW_START_MS)}\``,
   ),
   canaryMs: optional("canary", timer).describe(
-    "Canary rollout: one proxy gets changed settings first, the others after it has been healthy for this long. Default: all proxies together",
+    "Give changed settings to one proxy first, and to the others after it has been healthy this long",
   ),
   ...envoyKeys,
 };
 const listedKeys = {
-  name: optional("name", name).describe("Unique name in the file. Default: CLUSTER-TYPE"),
+  name: optional("name", name).describe(
+    "Unique name, for a load balancer in a list. Default: `CLUSTER-TYPE`",
+  ),
   ...balancerKeys,
 };
 

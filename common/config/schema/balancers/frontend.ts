@@ -41,17 +41,15 @@ const host = checkedText(hostProblem);
 
 const route = section({
   host: optional("host", host).describe(
-    "Host name, such as shop.example.com or *.example.com. Default: any host",
+    "A name, `*.example.com` or an IP address, without a port. Default: any host",
   ),
   path: optional("path", checkedText(pathProblem)).describe(
-    "Path prefix of whole segments, such as /api. Default: any path",
+    "Prefix of whole segments, such as `/api`. Default: any path",
   ),
   cluster: key("cluster", z.string()).describe("The HTTP cluster to route to"),
   stripPrefix: optional("strip_prefix", z.boolean())
     .absentIf(false)
-    .describe(
-      "Removes path from the request, so that /api/orders reaches the node as /orders. Default: false",
-    ),
+    .describe("Remove `path` from the request, so that `/api/orders` reaches the node as `/orders`"),
 });
 export type RouteConfig = ModelOf<typeof route>;
 const routes = listOf(route, z.array(route.schema).min(1, "is empty: add a route, or remove the key"));
@@ -82,21 +80,25 @@ export const frontendBind = oneOrMore(
     .check(abortIfInvalid),
 )
   .transform((binds) => binds.map((bind) => (typeof bind === "number" ? `:${bind}` : bind)))
-  .describe("Listen address of the proxy, such as :80 or 127.0.0.1:8080");
+  .describe("Ports, or addresses in HAProxy's `bind` syntax, such as `127.0.0.1:8080`");
 
 export const frontendKeys = {
   bind: key("bind", frontendBind).printedIfEmpty(),
-  options: defaulted("options", lines, []).printedIfEmpty().describe("Extra directives for the frontend"),
+  options: defaulted("options", lines, [])
+    .printedIfEmpty()
+    .describe("Lines for HAProxy's frontend or nginx's `server` block"),
   cluster: optional("cluster", z.string()).describe(
-    "The cluster to route to. Default: the cluster with the frontend's name. With routes: the cluster for requests that match no route",
+    "The cluster to route to. With `routes`, the optional cluster for unmatched requests. Default: the frontend's name",
   ),
   role: optional("role", z.enum(["primary", "replica"])).describe(
-    "Redis: route only to nodes that currently have this role",
+    "Route only to nodes with this role. Needs Redis, or a check with `roles`",
   ),
   /** As the user wrote them. `route-table.ts` defines their meaning. */
-  routes: optional("routes", routes).describe("Routes HTTP requests to clusters by host and path"),
+  routes: optional("routes", routes).describe(
+    "Route HTTP requests by host and path. Their clusters need not be listed in `clusters`",
+  ),
   certificates: optional("certificates", certificates).describe(
-    "With routes: TLS certificates, chosen by SNI. The first is the default",
+    "With `routes`: PEM files, chosen by SNI. The first is the default",
   ),
 };
 export type FrontendConfig = FieldsOf<typeof frontendKeys>;

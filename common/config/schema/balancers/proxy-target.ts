@@ -5,6 +5,7 @@ import { PROXY_RULES } from "../../proxies/proxy-rules.js";
 import type { ProxyType } from "../../proxies/proxy-rules.js";
 import { printValue, printedAs } from "../codec.js";
 import type { ModelOf } from "../codec.js";
+import { shownDefaults } from "../hints.js";
 import { defaulted, key, nullable, optional, optionalOr, section } from "../keys.js";
 import type { FieldsOf } from "../keys.js";
 import type { Place, ReportKey } from "../place.js";
@@ -39,16 +40,24 @@ const reloadMethod = z
     [
       z.literal("none"),
       z.strictObject({
-        master: path.describe("HAProxy master socket (haproxy -W -S /path)"),
-        timeout: timer.optional(),
+        master: path.describe("HAProxy's master socket (`haproxy -W -S PATH`)"),
+        timeout: timer
+          .optional()
+          .describe("Time limit of a reload through `master`")
+          .register(shownDefaults, { value: CONFIG_DEFAULTS.balancer.masterReloadTimeoutMs }),
       }),
       z.strictObject({
-        pid_file: path.describe("PID file of the master process, which receives the reload signal"),
-        timeout: timer.optional(),
+        pid_file: path.describe("PID file of the process that gets SIGUSR2 (HAProxy) or SIGHUP (others)"),
+        timeout: timer
+          .optional()
+          .describe("Time limit of a reload through `pid_file`")
+          .register(shownDefaults, { value: CONFIG_DEFAULTS.balancer.newWorkerTimeoutMs }),
       }),
       z.strictObject({
         command: line.min(1).describe("Shell command that reloads the proxy. Exit code 0 means success"),
-        timeout: durationOr(CONFIG_DEFAULTS.balancer.reloadCommandTimeoutMs, TIMER),
+        timeout: durationOr(CONFIG_DEFAULTS.balancer.reloadCommandTimeoutMs, TIMER).describe(
+          "Time limit of the reload `command`",
+        ),
       }),
     ],
     `is not a valid reload method: use ${RELOAD_METHODS}`,
@@ -72,7 +81,7 @@ function printReload(reload: ReloadConfig): unknown {
 
 const userModule = z.union([
   path.transform((value) => ({ path: value, options: {} })),
-  z.strictObject({ path, options: opaqueOptions }),
+  z.strictObject({ path: path.describe("Module file or npm package directory"), options: opaqueOptions }),
 ]);
 /** A user-provided JavaScript module: a file, or the folder of an npm package. */
 export type ModuleConfig = ModelOf<typeof userModule>;
@@ -80,37 +89,36 @@ export type ModuleConfig = ModelOf<typeof userModule>;
 /** The host-specific keys, of a load balancer with `deliver: local` and of an agent's proxy. */
 export const targetKeys = {
   reload: optionalOr("reload", printedAs(reloadMethod, printReload), { kind: "none" }).describe(
-    `How to reload the proxy: ${RELOAD_METHODS}`,
+    "How to reload the proxy. Required where the file is written, except for Envoy",
   ),
   module: optional("module", userModule).describe(
-    "With type template: a JavaScript module that renders the file. A path, or a mapping with path and options",
+    "Type `template`: a JavaScript module that renders the file",
   ),
   program: optionalOr("program", path, "").describe(
-    "The proxy executable, used to validate a file before it is installed",
+    "The proxy's executable, which validates each new file. Default: the same as `type`",
   ),
   extraFiles: defaulted("extra_files", oneOrMore(path), []).describe(
-    "Other configuration files that the proxy is started with",
+    "Other files that the proxy loads, such as `nginx.conf`",
   ),
   quietMs: defaulted("quiet", delay, "200ms").describe(
     "Wait this long to batch further changes. Removals are applied immediately",
   ),
-  quietMaxMs: defaulted("quiet_max", delay, "2s").describe("Maximum delay that quiet can add to a change"),
-  /** Each reload leaves an old worker draining, so this limits their number. */
+  quietMaxMs: defaulted("quiet_max", delay, "2s").describe("Longest delay that `quiet` can add to a change"),
   reloadEveryMs: defaulted("reload_every", delay, "1s").describe(
-    "Minimum interval between reloads, except for a new Redis primary, or to give nginx a usable server",
+    "Minimum interval between reloads, each of which leaves an old worker draining. A new primary, or nginx without a usable server, does not wait",
   ),
   statsSocket: nullable("stats_socket", path).describe(
-    "HAProxy stats socket, for runtime changes and for verifying the running configuration",
+    "HAProxy's runtime API socket, for changes without a reload",
   ),
   health: optionalOr("health", line.min(1), "").describe(
-    "Shell command that exits with 0 while the proxy works. If it starts failing after a settings change, the change is rolled back",
+    "Shell command that exits with 0 while the proxy works. Changed settings that make it fail are rolled back",
   ),
-  healthTimeoutMs: optional("health_timeout", timer).describe(
-    "Time limit of the health command. Default: 5s",
-  ),
-  validateTimeoutMs: optional("validate_timeout", timer).describe(
-    "Time limit for validating a new file. Default: 30s",
-  ),
+  healthTimeoutMs: optional("health_timeout", timer)
+    .showDefault(CONFIG_DEFAULTS.balancer.healthTimeoutMs)
+    .describe("Time limit of `health`"),
+  validateTimeoutMs: optional("validate_timeout", timer)
+    .showDefault(CONFIG_DEFAULTS.balancer.validateTimeoutMs)
+    .describe("Time limit of the validation by `program` or `check`"),
 };
 
 export type ProxyTargetConfig = FieldsOf<typeof targetKeys> & {
@@ -129,15 +137,15 @@ export const filePath = oneOrNamed(path).refine(
 export const fileCheck = line
   .min(1)
   .describe(
-    "With type template: a command that validates the new file ($FILE) or the directory of new files ($FILES)",
+    "Type `template`: a command that validates the new file (`$FILE`) or the directory of new files (`$FILES`)",
   );
 
 export const proxyType = z.enum(Object.keys(PROXY_RULES) as [ProxyType, ...ProxyType[]]);
 
 const proxyKeys = {
-  type: defaulted("type", proxyType, "haproxy"),
+  type: defaulted("type", proxyType, "haproxy").describe("The type of its load balancer"),
   path: key("path", filePath).describe(
-    "The file to write, or the file with the marker lines. With type template, also a mapping of names to paths",
+    "The file to write, or the file with the marker lines. Type `template` also accepts paths by name",
   ),
   ...targetKeys,
   check: optionalOr("check", fileCheck, ""),

@@ -6,12 +6,12 @@ import type { FieldsOf } from "../keys.js";
 import { line, listen } from "../values.js";
 
 const consulApiKeys = {
-  listen: key("listen", listen).describe("Listen address: a port (loopback only), or host:port"),
+  listen: key("listen", listen).describe("Address for Consul clients"),
   token: nullable("token", line.min(1).max(1_000)).describe(
-    "The token that clients must send. A token is required beyond loopback",
+    "The token that clients must send; required beyond loopback",
   ),
   tokenFile: nullable("token_file", resolvedPath).describe(
-    "File with the accepted tokens, one per line, instead of `token`",
+    "File with one accepted token per line, instead of `token`. Changes need no reload",
   ),
 };
 export type ConsulApiConfig = FieldsOf<typeof consulApiKeys>;

@@ -24,6 +24,7 @@ const size = byteSize({
 const PRESUMPTION_ADVICE = "use off, or a duration of at least 5s";
 export const presumption = z
   .union([z.string(), z.number(), z.boolean()], { error: PRESUMPTION_ADVICE })
+  .register(z.globalRegistry, { title: "duration" })
   .transform((value, context): number | "off" => {
     if (value === "off" || value === false) return "off";
     try {
@@ -37,10 +38,10 @@ export const presumption = z
 /** When a Redis primary is replaced, which replica may replace it, and what happens to diverged data. */
 export const failoverPolicy = section({
   downAfterMs: key("down_after", durationOr(DEFAULTS.downAfterMs, timeout)).describe(
-    "Start a failover when the primary is stopped, stuck or unreachable for this long. Also the duration of its lease",
+    "Fail over when the primary is stopped, hung or unreachable this long. Also the length of its lease, at least 1.2 s. Keep it 2 s above any usual pause",
   ),
   busyTimeoutMs: key("busy_timeout", durationOr(DEFAULTS.busyTimeoutMs, timeout)).describe(
-    "Wait this long for a primary that is working but does not respond, such as during a Lua script",
+    "Wait this long before stopping a script or replacing a busy primary. Keep it above your slowest command. A lower value also shortens the wait for data",
   ),
   presumeDeadAfterMs: defaulted(
     "presume_dead_after",
@@ -50,7 +51,7 @@ export const failoverPolicy = section({
     .absentIf(DEFAULTS.presumeDeadAfterMs)
     .printedIfAbsent(DEFAULTS.presumeDeadAfterMs)
     .describe(
-      "Replace a primary this long after its connections and its agent's were reset together, or never (off)",
+      "Fail over this long after the connections of the primary and its agent ended together. At least `5s`, or `off`",
     ),
   maxLagMs: key("max_lag", durationOr(DEFAULTS.maxLagMs, replicationBound)).describe(
     "A replica that lags by more than this is not promoted automatically",
@@ -59,19 +60,17 @@ export const failoverPolicy = section({
     "A replica that was disconnected for longer is not promoted automatically",
   ),
   maxDiscardBytes: defaulted("max_discard", size, DEFAULTS.maxDiscardBytes).describe(
-    "Diverged writes up to this size are discarded without a backup",
+    "Discard diverged writes up to this size without a backup. Raise it for caches",
   ),
   backups: defaulted("backups", z.int().min(0).max(100), DEFAULTS.backups).describe(
-    "Number of backups of diverged datasets that each host keeps. With 0, a diverged server waits for an operator",
+    "Backups of each kind to keep per cluster and host. With 0, a diverged server waits for an operator",
   ),
   maxBackupBytes: optionalOr("max_backup_size", backupSize(size), UNSET_BACKUP_BYTES).describe(
-    "A larger diverged dataset stays fenced until an operator resyncs the node. By default the free disk space is the limit",
+    "A larger diverged dataset stays fenced until `duckctl nodes resync`. Default: the free disk space",
   ),
   connectBy: defaulted("connect_by", z.enum(["name", "ip"]), "name")
     .absentIf("name")
-    .describe(
-      "Reach a node that has a host name through DNS (name), or at the IP address that its agent reports (ip)",
-    ),
+    .describe("Reach a node with a host name through DNS, or at the IP address that its agent reports"),
   bootstrapExpect: defaulted("bootstrap_expect", z.int().min(0).max(1_000), 0)
     .absentIf(0)
     .describe(
@@ -79,24 +78,26 @@ export const failoverPolicy = section({
     ),
   waitForPrimaryMs: defaulted("wait_for_primary", delay, "0s")
     .absentIf(0)
-    .describe("After all servers have restarted, prefer the last primary's data, and wait this long for it"),
+    .describe(
+      "After all servers have restarted, wait this long for the last primary and its data. Also replaces the 30 s wait for data. 0 is off",
+    ),
   acceptDataLoss: defaulted("accept_data_loss", z.boolean(), false)
     .absentIf(false)
     .describe(
-      "For caches: promote a server that is empty or beyond max_lag, instead of waiting for an operator",
+      "For caches: promote a server that is empty or beyond `max_lag`, instead of waiting for an operator",
     ),
   waitReplicas: defaulted("wait_replicas", z.int().min(0).max(100), 0)
     .absentIf(0)
     .describe(
-      "Clients confirm important writes with WAIT and this number. A failover then waits rather than lose one",
+      "Clients confirm important writes with `WAIT` and this number. A failover then waits rather than lose one. 0 is off",
     ),
   waitAof: defaulted("wait_aof", z.boolean(), false)
     .absentIf(false)
     .describe(
-      "Clients confirm with WAITAOF 1 and the number in wait_replicas, so the primary's AOF has those writes",
+      "Clients confirm with `WAITAOF 1` and the number in `wait_replicas`, which covers a power loss",
     ),
   externalPrimary: optional("external_primary", nodeAddr).describe(
-    "A node without an agent whose data the cluster takes over. It is the primary until an operator promotes another node",
+    "One of `nodes`, without an agent, to migrate from. It is the primary, without failover, until you promote another node",
   ),
 });
 export type FailoverPolicy = ModelOf<typeof failoverPolicy>;

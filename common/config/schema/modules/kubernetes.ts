@@ -14,11 +14,9 @@ const server = z.string().refine((text) => /^https:\/\/[^\s?#@]+$/.test(text) &&
 
 const cluster = section({
   statefulSet: key("stateful_set", objectName).describe("The StatefulSet whose pods are the cluster's nodes"),
-  primaryService: nullable("primary_service", objectName).describe(
-    "The Service that routes to the primary. Default: none",
-  ),
+  primaryService: nullable("primary_service", objectName).describe("The Service that routes to the primary"),
   replicaService: nullable("replica_service", objectName).describe(
-    "The Service that routes to the replicas that are in sync. Default: none",
+    "The Service that routes to the replicas that are in sync",
   ),
 });
 const clusters = byName(cluster).map((entries) =>
@@ -27,12 +25,10 @@ const clusters = byName(cluster).map((entries) =>
 
 export const kubernetes = section({
   statefulSet: nullable("stateful_set", objectName).describe(
-    "The coordinators' StatefulSet. Default: scaling down removes no coordinator",
+    "The coordinators' StatefulSet. Without it, scaling down removes no coordinator",
   ),
-  clusters: defaulted("clusters", clusters, {}).describe("The Kubernetes objects of each Redis cluster"),
-  namespace: nullable("namespace", objectName).describe(
-    "Namespace of these objects. Default: the pod's namespace",
-  ),
+  clusters: defaulted("clusters", clusters, {}).describe("The objects of each Redis cluster, by its name"),
+  namespace: nullable("namespace", objectName).describe("Namespace of these objects. Default: the pod's"),
   server: nullable("server", server).describe("URL of the API server. Default: from the pod's environment"),
   caFile: nullable("ca_file", resolvedPath).describe(
     "CA certificates of the API server. Default: the service account's",

@@ -22,14 +22,14 @@ const retries = z.int().min(0).max(100).describe("Number of retries after a fail
 
 /** Settings of the actions that run as a child process. */
 const processKeys = {
-  cwd: nullable("cwd", resolvedPath).describe("Working directory"),
+  cwd: nullable("cwd", resolvedPath).describe("Working directory. Default: the coordinator's"),
   env: defaulted("env", environment, {}).describe("Environment variables in addition to those of the event"),
   inheritEnv: defaulted("inherit_env", z.boolean(), false).describe(
     "Pass the coordinator's environment to the process",
   ),
-  timeoutMs: defaulted("timeout", timer, "30s").describe("The process is killed after this time"),
+  timeoutMs: defaulted("timeout", timer, "30s").describe("Kill the process and its children after this time"),
   user: nullable("user", userOrUid).describe(
-    "Run as this user. The coordinator needs permission to switch users",
+    "Run as this user. The coordinator needs the privilege to switch users",
   ),
   retries: defaulted("retries", retries, 0),
 };
@@ -45,7 +45,7 @@ const commands = nonEmptyList(z.string().min(1).max(65_536), "list at least one 
 const shellKeys = {
   type: key("type", z.literal("shell")).describe("Run commands in a shell"),
   commands: key("commands", commands).describe(
-    "Commands to run in order, until one fails. The shell expands $NAME",
+    "Commands to run in order, until one fails. The shell expands `$NAME`",
   ),
   ...processKeys,
 };
@@ -70,18 +70,19 @@ const secrets = oneOrMore(line.min(1)).refine((secrets) => secrets.length > 0 &&
 
 const webhookAction = section({
   type: key("type", z.literal("webhook")).describe("Post the event to a URL"),
-  url: key("url", webUrl).describe("URL to post to. Treated as a secret"),
+  url: key("url", webUrl).describe("URL that receives the event. Treated as a secret"),
   /** Newest first; each adds a signature. */
   secrets: optionalOr("secret", secrets, []).describe(
-    "Secret for signing requests (Standard Webhooks). Use a list during rotation",
+    "Secret that signs the requests (Standard Webhooks). During a rotation, a list with the newest first",
   ),
   secretFile: nullable("secret_file", absolutePath).describe(
-    "File with the secrets, one per line. Must exist on every coordinator",
+    "File with one secret per line, instead of `secret`. Must exist on every coordinator",
   ),
-  headers: defaulted("headers", requestHeaders, {}).describe("Additional headers, such as Authorization"),
-  tls: optional("tls", tlsOption).describe("CA to trust, and client certificate"),
-  /** Raise it for receivers that do their work before they respond. */
-  timeoutMs: defaulted("timeout", timer, "15s").describe("Timeout of one attempt"),
+  headers: defaulted("headers", requestHeaders, {}).describe("Additional headers, such as `Authorization`"),
+  tls: optional("tls", tlsOption).describe("CA of the receiver, and client certificate"),
+  timeoutMs: defaulted("timeout", timer, "15s").describe(
+    "Timeout of one attempt. Raise it if the receiver does its work before it responds",
+  ),
   /** About five minutes in total. Retries are safe because receivers can deduplicate events. */
   retries: defaulted("retries", retries, 10),
 }).check(({ secret, secret_file }, report) => {
@@ -92,9 +93,9 @@ export type WebhookAction = ModelOf<typeof webhookAction>;
 
 const commandAction = section({
   type: key("type", z.literal("command")).describe(
-    "With run_on: agents, run a command defined in the agent's configuration",
+    "Run a command that the agent defines; needs `run_on: agents`",
   ),
-  name: key("name", name).describe("Name of the command in agent.commands"),
+  name: key("name", name).describe("The entry of `agent.commands` to run, which sets the timeout"),
   retries: defaulted("retries", retries, 0),
 });
 /** A trigger's reference to a command. Only the agent's own configuration defines what it executes. */

@@ -18,12 +18,10 @@ export const mailKeys = {
     .string()
     .refine(isServerUrl, "is not a valid SMTP server URL: use smtp://HOST:587 or smtps://HOST")
     .default("smtp://localhost:25")
-    .describe(
-      "SMTP server. smtps:// uses implicit TLS; smtp:// uses STARTTLS if offered, and port 25 by default",
-    ),
+    .describe("SMTP server. `smtps://` uses implicit TLS; `smtp://` uses STARTTLS if offered"),
   tls: tlsOption
     .optional()
-    .describe("true or a mapping: require TLS and verify the certificate. false: never use STARTTLS"),
+    .describe("`true` or a mapping requires TLS and verifies the certificate. `false` never uses STARTTLS"),
   helo: z
     .string()
     .max(255)
@@ -32,10 +30,10 @@ export const mailKeys = {
       "is not a valid EHLO name: use a host name such as duck.example.com, or [192.0.2.1]",
     )
     .optional()
-    .describe("Name sent in EHLO. Default: the fully qualified host name, or else the IP address"),
+    .describe("Name sent in `EHLO`. Default: the host name, or else its address"),
   username: line.min(1).optional().describe("SMTP user name"),
   password: line.min(1).optional().describe("SMTP password. Treated as a secret"),
-  password_file: absolutePath.optional().describe("File that contains the password"),
+  password_file: absolutePath.optional().describe("File with the password, instead of `password`"),
   allow_insecure_auth: z.boolean().optional().describe("Allow sending the password without verified TLS"),
   from: mailAddress.describe("Sender address"),
   to: nonEmptyList(mailAddress, "list at least one address").describe("Recipient addresses"),

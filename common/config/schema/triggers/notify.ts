@@ -3,6 +3,7 @@ import { absolutePath, tlsOption } from "../../checks/common-options.js";
 import { requestHeaders } from "../../checks/http-options.js";
 import { printOptions, printValue, printedAs } from "../codec.js";
 import type { ModelOf } from "../codec.js";
+import { shownDefaults } from "../hints.js";
 import { checkMailTls, mailKeys } from "./mail.js";
 import { TIMER, duration, line, name, scalarText, timer } from "../values.js";
 
@@ -15,21 +16,23 @@ const common = {
   timeout: timer.prefault("10s").describe("Timeout of one attempt"),
   /** Backoff is 1, 2, 4, … seconds, then every minute. The incident itself is often a network outage. */
   retries: z.int().min(0).max(100).default(20).describe("Number of retries after a failed attempt"),
-  lost_agents: z.boolean().optional().describe("Report agents that disconnect and return. Default: true"),
+  lost_agents: z
+    .boolean()
+    .optional()
+    .describe("Report agents that disconnect and return")
+    .register(shownDefaults, { value: true }),
 };
 
 const httpUrl = z.string().refine(isHttpUrl, "is not a valid URL: use https://HOST/PATH");
 const url = {
   url: httpUrl.optional().describe("URL to post to. Treated as a secret"),
-  url_file: absolutePath.optional().describe("File that contains the URL. Must exist on every coordinator"),
+  url_file: absolutePath.optional().describe("File with the URL, instead of `url`"),
 };
 const requestOptions = {
   headers: requestHeaders
     .optional()
-    .describe("Additional headers, such as Authorization. Treated as secrets"),
-  headers_file: absolutePath
-    .optional()
-    .describe("File with more headers, one Name: value per line. Must exist on every coordinator"),
+    .describe("Additional headers, such as `Authorization`. Treated as secrets"),
+  headers_file: absolutePath.optional().describe("File with one `Name: value` per line. Overrides `headers`"),
   tls: tlsOption.optional().describe("CA to trust, and client certificate"),
 };
 
@@ -42,7 +45,7 @@ const teams = receiverType("teams", "Microsoft Teams workflow webhook", url);
 const genericUrl = receiverType("url", "JSON POST to any URL", { ...url, ...requestOptions });
 const pagerduty = receiverType("pagerduty", "PagerDuty Events API v2", {
   routing_key: line.min(1).optional().describe("Integration key. Treated as a secret"),
-  routing_key_file: absolutePath.optional().describe("File that contains the integration key"),
+  routing_key_file: absolutePath.optional().describe("File with the key, instead of `routing_key`"),
   url: httpUrl
     .default("https://events.pagerduty.com/v2/enqueue")
     .describe("Events API endpoint. Change it for the EU service region"),

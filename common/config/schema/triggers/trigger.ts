@@ -36,25 +36,31 @@ const actionList = nonEmptyList(
 );
 
 const runOn = z
-  .union([z.enum(["leader", "coordinators", "agents"]), z.strictObject({ agents: labels })], {
-    error: "expected leader, coordinators, agents, or { agents: { LABEL: VALUE } }",
-  })
+  .union(
+    [
+      z.enum(["leader", "coordinators", "agents"]),
+      z.strictObject({ agents: labels.describe("Run only on the agents with these labels") }),
+    ],
+    {
+      error: "expected leader, coordinators, agents, or { agents: { LABEL: VALUE } }",
+    },
+  )
   .transform((value) => (value === "agents" ? { agents: {} } : value));
 
 const triggerKeys = {
-  name: optional("name", name).describe("Unique name in the cluster. Default: the events, joined with +"),
+  name: optional("name", name).describe("Unique name in the cluster. Default: the events, joined with `+`"),
   on: optionalOr("on", events, ["incident"]).describe(
-    "Events. incident: an incident opens, gets worse or is resolved (the default if all actions are notify); nodes (or changed): the node list changes; active: the nodes in rotation change; state: a node changes state; primary: the Redis primary changes",
+    "`incident`: an incident opens, gets worse or is resolved. `active`: the nodes in rotation change. `nodes` or `changed`: the node list changes. `state`: a node changes state. `primary`: the primary changes. Default: `incident` if all actions are `notify`",
   ),
   escalateAfterMs: optional("escalate_after", duration(ESCALATION_LIMITS)).describe(
-    "With on: incident, run only if the incident is still unacknowledged after this time",
+    "With `on: incident`, run only if the incident is still unacknowledged after this time",
   ),
   throttleMs: optionalOr("throttle", delay, 0).describe(
     "Minimum interval between runs. Events in between are combined into one run",
   ),
   env: defaulted("env", environment, {}).describe("Environment variables for every action"),
   runOn: defaulted("run_on", runOn, "leader").describe(
-    "Where to run. leader: once; coordinators: on every coordinator; agents: on every agent, or on those with matching labels",
+    "Run once on the leader, on every coordinator, or on every agent",
   ),
   actions: key("do", listOf(action, actionList)).describe("Actions to run, in order"),
 };
