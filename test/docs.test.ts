@@ -1,4 +1,4 @@
-/** Checks the documentation: its commands run, its configurations load and its reference matches the schema. */
+/** Checks the documentation: its commands run and its configurations load. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { readdirSync } from "node:fs";
@@ -9,18 +9,12 @@ import { parseDocument } from "yaml";
 
 import { parseConfigText } from "../common/config/load.js";
 import { messageOf } from "../common/errors.js";
-import { configJsonSchema } from "../common/config/json-schema.js";
 import { longTest, quickIf } from "./support/effort.js";
 import { blocksOf } from "./support/docs/markdown.js";
 import { PAGES, read, ROOT } from "./support/docs/pages.js";
-import { defaultOf, keysOf, propertiesAt } from "./support/docs/schema-keys.js";
-import { tablesOf } from "./support/docs/tables.js";
 import { followPage } from "./support/docs/follow.js";
 import { PRODUCTION_PAGE, productionSteps } from "./support/docs/production-page.js";
 import { stepsOf } from "./support/docs/steps.js";
-
-const REFERENCE = ["docs/reference/configuration.md", "docs/reference/checks.md"];
-const SCHEMA = configJsonSchema();
 
 /** Pages whose commands need the sources, which a page's clone does not have, and what each command must print. */
 const SOURCE_PAGES = new Map([
@@ -140,35 +134,6 @@ function commandsIn(value: unknown): readonly string[] {
 function unquotedVariables(command: string): readonly string[] {
   const outside = command.replaceAll(/\\.|'[^']*'|"(?:\\.|[^"\\])*"/gs, "");
   return [...outside.matchAll(/\$\{?(\w+)/g)].map(([, name = ""]) => name);
-}
-
-test("the reference names every key of the configuration and of every check, and no other", () => {
-  const described = new Set(
-    REFERENCE.flatMap((page) => tablesOf(read(page)).flatMap(({ rows }) => [...rows.keys()])),
-  );
-  const keys = keysOf(SCHEMA);
-
-  assert.deepEqual(difference(keys, described), [], "keys that the reference leaves out");
-  assert.deepEqual(difference(described, keys), [], "rows about keys that there are not");
-});
-
-test("each table of the reference has the keys and the defaults of its part of the schema", () => {
-  for (const page of REFERENCE) {
-    for (const { place, rows, lineNumber } of tablesOf(read(page))) {
-      if (place === null) continue;
-      const properties = propertiesAt(SCHEMA, place);
-      const where = `${page}:${lineNumber}: ${place}`;
-      assert.deepEqual([...rows.keys()].sort(), [...properties.keys()].sort(), where);
-      for (const [key, cells] of rows) {
-        const value = defaultOf(properties.get(key));
-        if (value !== null) assert.equal(cells[2], `\`${value}\``, `${where}.${key}`);
-      }
-    }
-  }
-});
-
-function difference(left: ReadonlySet<string>, right: ReadonlySet<string>): readonly string[] {
-  return [...left].filter((each) => !right.has(each));
 }
 
 /** Nests a configuration fragment under its path, such as `clusters.web.health_checks`. */

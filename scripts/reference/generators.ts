@@ -1,5 +1,7 @@
+import { KEY_TABLES } from "./config-keys.js";
+
 /** Returns the Markdown of one generated part. */
 export type Generator = () => string;
 
 /** The generated parts of the pages in docs/reference/, by the name in their `<!-- generated: NAME -->` line. */
-export const GENERATORS: Readonly<Record<string, Generator>> = {};
+export const GENERATORS: Readonly<Record<string, Generator>> = { ...KEY_TABLES };

@@ -22,37 +22,13 @@ export function keysOf(schema: JsonObject): ReadonlySet<string> {
   return keys;
 }
 
-/**
- * The keys allowed at `place`, which is `the file` or a path such as `clusters.*.nodes` (`*` matches any name, and
- * lists are transparent). For a union discriminated by `type`, returns the keys that all variants share. With the
- * suffix ` type=NAME`, returns the other keys of that variant.
- */
-export function propertiesAt(schema: JsonObject, place: string): ReadonlyMap<string, JsonObject> {
-  const [path = "", type] = place.split(" type=");
+/** The keys of the mapping at a path such as `clusters.*.nodes`. `*` matches any name, and lists are transparent. */
+export function propertiesAt(schema: JsonObject, path: string): ReadonlyMap<string, JsonValue> {
   let forms: readonly JsonObject[] = [schema];
-  if (path !== "the file") {
-    for (const word of path.split("."))
-      forms = forms.flatMap((form) => childrenOf(form, word)).flatMap((form) => objectForms(form, schema));
-  }
-  if (forms.length === 0) throw new Error(`the schema has nothing at ${place}`);
-  const [first = {}, ...others] = forms.map(propertiesOf);
-  const shared = Object.keys(first).filter((key) => others.every((other) => key in other));
-  if (type === undefined) return pick(first, shared);
-  const form = forms.map(propertiesOf).find((each) => asObject(each["type"])["const"] === type);
-  if (form === undefined) throw new Error(`the schema has no type ${type} at ${path}`);
-  return pick(
-    form,
-    Object.keys(form).filter((key) => !shared.includes(key)),
-  );
-}
-
-/** The default as a table shows it. Null if it is missing, empty or not a scalar. */
-export function defaultOf(property: JsonObject | undefined): string | null {
-  const value = property?.["default"];
-  if (value === "") return null;
-  return typeof value === "string" || typeof value === "number" || typeof value === "boolean"
-    ? String(value)
-    : null;
+  for (const word of path.split("."))
+    forms = forms.flatMap((form) => childrenOf(form, word)).flatMap((form) => objectForms(form, schema));
+  if (forms.length === 0) throw new Error(`the schema has nothing at ${path}`);
+  return new Map(forms.flatMap((form) => Object.entries(propertiesOf(form))));
 }
 
 function childrenOf(form: JsonObject, word: string): readonly JsonObject[] {
@@ -76,10 +52,6 @@ function objectForms(form: JsonObject, schema: JsonObject): readonly JsonObject[
 
 function propertiesOf(form: JsonObject): JsonObject {
   return asObject(form["properties"]);
-}
-
-function pick(properties: JsonObject, keys: readonly string[]): ReadonlyMap<string, JsonObject> {
-  return new Map(keys.map((key) => [key, asObject(properties[key])]));
 }
 
 function asObject(value: JsonValue | undefined): JsonObject {
