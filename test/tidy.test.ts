@@ -32,6 +32,8 @@ const COORDINATOR_LAYERS = [
   "coordinator/state",
   "coordinator/replica",
   "coordinator/members",
+  "coordinator/evidence",
+  "coordinator/cluster-types",
   "coordinator/fleet",
   "coordinator/decide",
   "coordinator/decide/loop",
@@ -76,6 +78,8 @@ const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = { "coordinator/m
 const PURE = [
   "coordinator/log/raft/",
   "coordinator/state/",
+  "coordinator/evidence/",
+  "coordinator/cluster-types/",
   "coordinator/decide/",
   "coordinator/render/",
   "modules/redis/safety/",
@@ -218,13 +222,22 @@ test("agent/appliers/file/ names no proxy type and imports no driver", () => {
   const isShared = (file: string): boolean => file.startsWith("agent/appliers/file/") && !isTest(file);
   const proxyType = /haproxy|nginx|envoy|"template"|\/template\//i;
 
-  const violations = sources.filter(isShared).flatMap((file) =>
-    readFileSync(join(ROOT, file), "utf8")
-      .split("\n")
-      .flatMap((line, index) => (proxyType.test(line) ? [`${file}:${index + 1}: ${line.trim()}`] : [])),
-  );
+  const violations = sources.filter(isShared).flatMap((file) => linesMatching(file, proxyType));
 
   assert.deepEqual(violations, []);
+});
+
+test("deciding and the fleet leave Redis to the cluster's type", () => {
+  const isGeneric = (file: string): boolean =>
+    /^coordinator\/(decide|evidence|fleet)\//.test(file) && !isTest(file);
+  // It also matches the paths of imports.
+  const redisTerm = /redis|failover|connect_?by|failsafe|master|InfoCheck|type [!=]== "(info|basic)"/i;
+
+  assert.ok(sources.some(isGeneric));
+  assert.deepEqual(
+    sources.filter(isGeneric).flatMap((file) => linesMatching(file, redisTerm)),
+    [],
+  );
 });
 
 test("there are no import cycles", () => {
@@ -309,6 +322,12 @@ test("no object literal is spread into another only to save lines", () => {
 
   assert.deepEqual(violations, []);
 });
+
+function linesMatching(file: string, pattern: RegExp): readonly string[] {
+  return readFileSync(join(ROOT, file), "utf8")
+    .split("\n")
+    .flatMap((line, index) => (pattern.test(line) ? [`${file}:${index + 1}: ${line.trim()}`] : []));
+}
 
 function isAllowed({ from, to }: Import): boolean {
   if (/^(test|scripts|examples)\//.test(from) || isTest(from)) return true;

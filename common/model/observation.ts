@@ -78,6 +78,17 @@ export function isErrorResponse(observation: Observation): boolean {
   );
 }
 
+/** Whether other credentials could make an inconclusive check work. Redis's protected mode (`DENIED`) rejects all. */
+export function hasRejectedCredentials({
+  reason,
+  detail,
+}: {
+  readonly reason: CheckReason;
+  readonly detail: string;
+}): boolean {
+  return reason === "auth" && !detail.startsWith("DENIED");
+}
+
 /** An observation with its context, as sent to the coordinators. */
 export type ObservationReport = {
   readonly node: NodeRef;

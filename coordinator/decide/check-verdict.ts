@@ -5,11 +5,17 @@
 import { isRoleCheck } from "../../common/config/cluster-types.js";
 import { formatCause } from "../../common/display/cause-text.js";
 import type { CheckConfig } from "../../common/config/checks/index.js";
-import { formatDuration } from "../../common/text/duration.js";
+import { hasRejectedCredentials } from "../../common/model/observation.js";
 import { counted } from "../../common/text/plural.js";
-import { isResponding, isCounted, isUnanswered } from "./evidence.js";
-import type { Evidence } from "./evidence.js";
-import { hasResponded } from "./report-store.js";
+import {
+  FOREIGN_PROCESS_RULE,
+  describeBusyTimeout,
+  describePatience,
+} from "../cluster-types/verdict-rules.js";
+import type { VerdictRules } from "../cluster-types/verdict-rules.js";
+import { isResponding, isCounted, isUnanswered } from "../evidence/evidence.js";
+import type { Evidence } from "../evidence/evidence.js";
+import { hasResponded } from "../evidence/report-store.js";
 
 /** `hold`: mixed or too little evidence. `silent`: no report counts. `inconclusive`: no observer can run the check. */
 export type CheckState = "healthy" | "degraded" | "down" | "hold" | "silent" | "inconclusive";
@@ -31,9 +37,7 @@ export type CheckVerdictContext = {
   /** The number of coordinators. A single one waits for the local agent to confirm its probe. */
   readonly memberCount: number;
   readonly mayProbe: boolean;
-  readonly busyTimeoutMs: number;
-  /** For how long a node that does not respond is degraded before it is down. 0 except for a Redis primary. */
-  readonly patienceMs: number;
+  readonly rules: VerdictRules;
 };
 
 /** Observations from two hosts count as ordered only if they are at least this far apart. */
@@ -50,7 +54,7 @@ export function evaluateCheck(
   const input = inputOf(check, evidence, context);
   const { local, own, peers } = input;
   if (local === null && own === null && peers.length === 0) return evaluateWithoutReports(input);
-  if (own?.isForeign === true) return down(input, "the coordinator probe reached another Redis process", own);
+  if (own?.isForeign === true) return down(input, FOREIGN_PROCESS_RULE, own);
   const busy = evaluateBusy(input);
   if (busy !== null) return busy;
   // An overdue report from the local agent holds the current state, unless a coordinator probe can replace it.
@@ -108,11 +112,10 @@ function evaluateWithoutReports(input: CheckInput): CheckVerdict {
 
 function explainInconclusive(evidence: Evidence): string {
   const { observation } = evidence.history.report;
-  // Protected mode (`DENIED`) rejects any credentials, and a `tcp` check has none.
+  // A `tcp` check has no credentials.
   return observation.outcome === "inconclusive" &&
     evidence.check.type !== "tcp" &&
-    observation.reason === "auth" &&
-    !observation.detail.startsWith("DENIED")
+    hasRejectedCredentials(observation)
     ? `the server rejected the credentials of the check (${observation.detail}); correct \`password\` or the user's permissions`
     : `the check is inconclusive for every observer: ${formatCause(describeProblem(evidence))}`;
 }
@@ -143,10 +146,8 @@ function evaluateBusy(input: CheckInput): CheckVerdict | null {
   const nearest = local === null || local.isOverdue ? own : local;
   if (nearest === null || nearest.history.busySinceMs === null) return null;
   const observer = nearest === local ? `agent ${nearest.observer}` : "coordinator probe";
-  if (nearest.history.report.takenAtMs - nearest.history.busySinceMs > context.busyTimeoutMs) {
-    const rule = `${observer}: busy for more than ${context.busyTimeoutMs / 1_000} s (failover_policy.busy_timeout)`;
-    return down(input, rule, nearest);
-  }
+  if (nearest.history.report.takenAtMs - nearest.history.busySinceMs > context.rules.busyTimeoutMs)
+    return down(input, `${observer}: ${describeBusyTimeout(context.rules)}`, nearest);
   if (nearest !== local) return null;
   const rule = `${observer}: ${streakText(nearest)}`;
   return nearest.status === "degraded"
@@ -267,12 +268,11 @@ export function describeProblem(evidence: Evidence): string {
 }
 
 function down(input: CheckInput, rule: string, failure: Evidence | null): CheckVerdict {
-  const { patienceMs } = input.context;
+  const { rules } = input.context;
   const isSilent = failure !== null && isUnanswered(failure.history.report.observation);
-  if (!isSilent || silenceMs(input, failure) >= patienceMs)
+  if (!isSilent || silenceMs(input, failure) >= rules.patienceMs)
     return verdict(input, "down", rule, failure, true);
-  const limit = `a primary may be silent for ${formatDuration(patienceMs)} (failover_policy.down_after)`;
-  return verdict(input, "degraded", `${rule}; ${limit}`, failure, true);
+  return verdict(input, "degraded", `${rule}; ${describePatience(rules)}`, failure, true);
 }
 
 /** The time since the first check of `failure`'s streak began, or since a later response to any observer. */

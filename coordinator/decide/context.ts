@@ -1,13 +1,13 @@
 /** The inputs of the decider, and the votes that coordinators exchange. */
 import type { Ballot } from "../../common/model/decision.js";
 import type { NodeRef } from "../../common/model/node.js";
-import type { StateView } from "../state/model.js";
+import type { RuleState } from "../cluster-types/rules.js";
 import type { TallyVote } from "./tally.js";
 
 export type DeciderContext = {
   readonly coordinatorId: string;
   /** A live view of the committed state. */
-  readonly state: Pick<StateView, "nodes" | "config" | "failovers" | "agents" | "featureLevel">;
+  readonly state: RuleState;
   /** The IDs of all configured coordinators. */
   readonly members: () => readonly string[];
   /** The agent on the node's host, connected or not. Null if there is none. */

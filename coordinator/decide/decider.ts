@@ -2,7 +2,7 @@
  * Turns reports and votes into decisions, for one coordinator. Deterministic: every call is given the time, and `tick`
  * returns what to do. The caller commits the proposed decisions and reports back what was committed.
  */
-import { hasInfoCheck, hasRoleCheck } from "../../common/config/cluster-types.js";
+import { hasRoleCheck } from "../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import { freshnessMs } from "../../common/model/assignment.js";
 import type { ScheduledNode, ObserverOverload } from "../../common/model/assignment.js";
@@ -10,19 +10,19 @@ import type { Transition } from "../../common/model/decision.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import type { ObservationReport } from "../../common/model/observation.js";
+import { predatesPromotion, promotingClusterOf } from "../cluster-types/promotions.js";
+import { rulesOf } from "../cluster-types/rules-of.js";
 import type { Command } from "../state/commands.js";
-import { allows } from "../state/features.js";
 import type { NodeRecord } from "../state/model.js";
 import { clusterNodes } from "../state/state.js";
-import { checkedRoleOf, isRoleChecked } from "./roles/checked-role.js";
+import { checkedRoleOf, isRoleChecked } from "./checked-role.js";
 import { DecisionQueue, isSameChange } from "./decision-queue.js";
 import type { NodeStateChange } from "./decision-queue.js";
 import { doubtOf } from "./doubt.js";
 import type { Doubt } from "./doubt.js";
-import { overdueMs } from "./evidence.js";
-import type { Evidence } from "./evidence.js";
-import { readVerdictOf } from "./roles/read-verdict.js";
-import { ReportStore } from "./report-store.js";
+import { overdueMs } from "../evidence/evidence.js";
+import type { Evidence } from "../evidence/evidence.js";
+import { ReportStore } from "../evidence/report-store.js";
 import { NodeEvaluator } from "./node-evaluator.js";
 import type { EvaluatedNode } from "./node-evaluator.js";
 import { SETTLED_SWEEP_MS, NodeTracker } from "./node-tracker.js";
@@ -30,14 +30,7 @@ import type { TrackedNode } from "./node-tracker.js";
 import { PROBE_MS, ProbePlanner, scheduledNode } from "./probe-planner.js";
 import { SILENCE_MS, tally } from "./tally.js";
 import type { Tally } from "./tally.js";
-import {
-  committedOf,
-  desiredChange,
-  desiredState,
-  isConclusivelyDown,
-  transitionOf,
-  predatesPromotion,
-} from "./transitions.js";
+import { committedOf, desiredChange, desiredState, isConclusivelyDown, transitionOf } from "./transitions.js";
 import { coordinatorObserverId } from "./context.js";
 import type { DeciderContext, MemberVote, DeciderTime } from "./context.js";
 
@@ -182,17 +175,18 @@ export class Decider {
     this.#committedAt = ++this.#changes;
     this.#changedAt.clear();
     if (command === null) return;
+    const promoting = promotingClusterOf(command);
     if (command.type === "cut") this.#settle(command.transitions);
     else if (command.type === "applyConfig") this.markAllDirty();
     else if (command.type === "declareNodes")
       for (const node of command.nodes) this.#dirty.add(nodeKey(node));
-    else if (command.type === "beginFailover")
-      for (const node of clusterNodes(this.#context.state, command.cluster)) this.#dirty.add(nodeKey(node));
+    else if (promoting !== null)
+      for (const node of clusterNodes(this.#context.state, promoting)) this.#dirty.add(nodeKey(node));
     else if (command.type === "removeAgent") this.#store.forgetObserver(command.agentId);
     else if ("node" in command) this.#dirty.add(nodeKey(command.node));
   }
 
-  /** Call when a failover to the node has begun, and again when it has made the node the primary. */
+  /** Call when a promotion of the node has begun, and again when it has made the node the primary. */
   onPromoted(node: NodeRef, nowMs: number): void {
     const record = this.#context.state.nodes.get(nodeKey(node));
     if (record === undefined) return;
@@ -307,17 +301,17 @@ export class Decider {
       change = { ...change, role: checkedRoleOf(this.#context.state, record, to, known) };
     }
     // Reads from a replica without the data must stop just as promptly.
-    const hasReadVerdict =
-      change.role !== null && hasInfoCheck(cluster) && allows(this.#context.state, "readObjections");
-    if (this.#isLeader && hasReadVerdict) {
-      const { objection, missingSinceMs } = readVerdictOf(this.#context.state, record, {
+    if (this.#isLeader && change.role !== null) {
+      const reads = rulesOf(cluster).readVerdict(this.#context.state, record, {
         evidenceOf: (node) => (node === record ? evidence : this.#evaluator.evidenceOf(node, cluster, nowMs)),
         isConclusivelyDown: change.isConclusive,
         missingSinceMs: tracked.missingSinceMs,
         nowMs,
       });
-      tracked.missingSinceMs = missingSinceMs;
-      change = { ...change, readObjection: objection };
+      if (reads !== null) {
+        tracked.missingSinceMs = reads.missingSinceMs;
+        change = { ...change, readObjection: reads.objection };
+      }
     }
     const isOutdated =
       nowMs - tracked.promotedAtMs < VOTE_FRESH_MS &&

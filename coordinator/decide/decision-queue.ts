@@ -7,7 +7,7 @@ export type NodeStateChange = {
   readonly to: NodeState;
   readonly isConclusive: boolean;
   readonly role: NodeRole | null;
-  /** Why the node's Redis role keeps it out of rotation. Empty if it does not. */
+  /** Why the node's role keeps it out of rotation. Empty if it does not. */
   readonly standby: string;
   readonly ip: string | undefined;
   readonly runId?: string | undefined;

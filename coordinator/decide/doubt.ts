@@ -1,6 +1,6 @@
 /** Whether the committed state "healthy" is backed by what this coordinator has observed. */
 import type { ClusterConfig } from "../../common/config/schema/cluster.js";
-import { isResponding } from "./evidence.js";
+import { isResponding } from "../evidence/evidence.js";
 import type { EvaluatedNode } from "./node-evaluator.js";
 import type { Tally } from "./tally.js";
 

@@ -2,8 +2,8 @@
 import type { Facts } from "../../common/model/observation.js";
 import { describeProblem, streakText } from "./check-verdict.js";
 import type { NodeEvaluation } from "./decider.js";
-import { currentEvidence, isCurrentReport, isUnanswered, nearestFirst } from "./evidence.js";
-import type { Evidence } from "./evidence.js";
+import { currentEvidence, isCurrentReport, isUnanswered, nearestFirst } from "../evidence/evidence.js";
+import type { Evidence } from "../evidence/evidence.js";
 import { SILENCE_MS } from "./tally.js";
 
 /** Why the committed state does not follow the verdict. Empty if they agree. */

@@ -1,8 +1,8 @@
 import type { NodeSymptom } from "../../common/model/node.js";
 import { isConnectFailure } from "../../common/model/observation.js";
 import type { CheckReason } from "../../common/model/observation.js";
-import { isCounted } from "./evidence.js";
-import type { Evidence } from "./evidence.js";
+import { isCounted } from "../evidence/evidence.js";
+import type { Evidence } from "../evidence/evidence.js";
 
 /** An overload or a fault of the observer can cause these. */
 const DOUBTFUL_REASONS: ReadonlySet<CheckReason> = new Set([

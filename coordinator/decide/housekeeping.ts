@@ -7,6 +7,7 @@ import type { AgentDescription, NodeRecord, StateView } from "../state/model.js"
 import { allows } from "../state/features.js";
 import { clustersOfDueIncidents } from "../state/triggers/incidents.js";
 import { clustersToRotate } from "../state/nodes/rotation.js";
+import type { RotationState } from "../state/nodes/rotation.js";
 import { clusterNodes } from "../state/state.js";
 import type { Chore } from "../state/commands.js";
 
@@ -80,10 +81,7 @@ export function agentChores(
  * and lost agents. `leaderNowMs` is in Unix milliseconds.
  */
 export function nodeChores(
-  state: Pick<
-    StateView,
-    "nodes" | "config" | "panics" | "failovers" | "incidents" | "featureLevel" | "agents"
-  >,
+  state: RotationState & Pick<StateView, "incidents" | "agents">,
   leaderNowMs: number,
 ): readonly Chore[] {
   const overrideEnds = expiredOverlays(state, leaderNowMs).map(({ node, untilMs }): Chore => ({
@@ -127,7 +125,7 @@ function expiredAgents(state: Pick<StateView, "nodes" | "agents">, leaderNowMs: 
     (agent) =>
       agent.state === "lost" &&
       agent.drain === undefined &&
-      // Without the agent's record, any Redis at the address of such a node would be trusted.
+      // Without the agent's record, any server at the address of such a node would be trusted.
       [...(agent.guards ?? []), ...(agent.formerGuards ?? [])].every(
         (key) => !state.nodes.has(key) || state.nodes.get(key)?.declaredBy === agent.id,
       ) &&

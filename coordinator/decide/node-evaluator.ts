@@ -3,17 +3,12 @@ import type { CheckConfig } from "../../common/config/checks/index.js";
 import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import { PROCESS_CHECK, freshnessMs } from "../../common/model/assignment.js";
 import { nodeKey } from "../../common/model/node.js";
-import { knownAgentOf } from "../state/state.js";
-import { failoverInProgress } from "../state/failover/failover-records.js";
-import { primaryPatienceMs } from "../state/failover/patience.js";
-import { primaryRecord } from "../state/failover/primary.js";
-import { allows } from "../state/features.js";
+import { rulesOf } from "../cluster-types/rules-of.js";
 import type { NodeRecord } from "../state/model.js";
-import { reportedRoleOf } from "./roles/checked-role.js";
-import { toBallotEvidence, toEvidence } from "./evidence.js";
-import type { Evidence, ObserverRole } from "./evidence.js";
-import { expectedRunId, verifyProcess, withoutStaleLookups } from "./roles/process-identity.js";
-import type { ReportStore } from "./report-store.js";
+import { reportedRoleOf } from "./checked-role.js";
+import { toBallotEvidence, toEvidence } from "../evidence/evidence.js";
+import type { Evidence, ObserverRole } from "../evidence/evidence.js";
+import type { ReportStore } from "../evidence/report-store.js";
 import { evaluateNode, evaluateUnchecked, stoppedVerdict } from "./verdict.js";
 import type { Verdict } from "./verdict.js";
 import { coordinatorObserverId } from "./context.js";
@@ -22,7 +17,7 @@ import type { DeciderContext, MemberVote } from "./context.js";
 export type EvaluatedNode = {
   readonly evidence: readonly Evidence[];
   readonly verdict: Verdict;
-  /** The Redis process that must respond at the node's address. Undefined if any may. */
+  /** The process that must respond at the node's address. Undefined if any may. */
   readonly runId?: string | undefined;
 };
 
@@ -61,19 +56,18 @@ export class NodeEvaluator {
       const isPassing = cluster.passWithoutChecks;
       return { evidence, verdict: evaluateUnchecked(evidence, { isPassing, isReturnAwaited }) };
     }
+    const { state } = this.#context;
+    const rules = rulesOf(cluster);
+    const node = { record, cluster, agent };
     const verdict = evaluateNode(evidence, {
       cluster,
       memberCount: this.#context.members().length,
       mayProbe: this.#context.mayProbe(record),
-      needsLocalProof: this.#hasFailoverAgent(record, cluster, agent),
-      patienceMs: cluster.failover === "auto" ? this.#patienceMs(record) : 0,
+      rules: rules.verdictRules(state, node),
       isLocalExpected: (check) =>
         agent !== null && this.#isReportExpected(agent, check, evidence, knownSinceMs, nowMs),
     });
-    const runId = this.#hasIdentity(record, cluster, agent)
-      ? expectedRunId(this.#context.state, evidence, record)
-      : undefined;
-    return { evidence, verdict, runId };
+    return { evidence, verdict, runId: rules.expectedRunId(state, node, evidence) };
   }
 
   vote(record: NodeRecord, { evidence, verdict }: EvaluatedNode): MemberVote {
@@ -113,30 +107,7 @@ export class NodeEvaluator {
           collected.push(toEvidence({ observer: id, role, history }, check, observer, nowMs));
       }
     }
-    const current = cluster.failoverPolicy?.connectBy === "ip" ? withoutStaleLookups(collected) : collected;
-    return this.#hasIdentity(record, cluster, agent)
-      ? verifyProcess(this.#context.state, current, record)
-      : collected;
-  }
-
-  /** Whether the node is in a `failover: auto` cluster and has an agent, even one that is disconnected or has exited. */
-  #hasFailoverAgent(record: NodeRecord, cluster: ClusterConfig, agent: string | null): boolean {
-    if (cluster.failover !== "auto") return false;
-    return (agent ?? record.declaredBy ?? knownAgentOf(this.#context.state, record)) !== undefined;
-  }
-
-  #hasIdentity(record: NodeRecord, cluster: ClusterConfig, agent: string | null): boolean {
-    return this.#hasFailoverAgent(record, cluster, agent) && allows(this.#context.state, "verifiedRouting");
-  }
-
-  /** No other node can take the primary's traffic before a failover, so removing it earlier only closes connections. */
-  #patienceMs({ cluster, addr, heldState }: NodeRecord): number {
-    const { state } = this.#context;
-    if (heldState === "down" || heldState === "unknown" || primaryRecord(state, cluster)?.to !== addr)
-      return 0;
-    const change = failoverInProgress(state, cluster);
-    const isBeingReplaced = change?.from === null && change.to !== addr;
-    return isBeingReplaced ? 0 : primaryPatienceMs(state, cluster);
+    return rulesOf(cluster).screenEvidence(this.#context.state, { record, cluster, agent }, collected);
   }
 
   #roleOf(observer: string, agent: string | null): ObserverRole {

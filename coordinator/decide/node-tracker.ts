@@ -4,7 +4,7 @@ import { ABSTAIN_LEVEL, freshnessMs } from "../../common/model/assignment.js";
 import type { NodeKey } from "../../common/model/node.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import type { NodeRecord } from "../state/model.js";
-import type { ReportStore } from "./report-store.js";
+import type { ReportStore } from "../evidence/report-store.js";
 import type { Verdict } from "./verdict.js";
 import type { DeciderContext, MemberVote } from "./context.js";
 
@@ -25,7 +25,7 @@ export type TrackedNode = {
   roleCheckedAtMs: number;
   /** See `ReadVerdict`. */
   missingSinceMs: number | null;
-  /** When this coordinator learned that a failover has made the node the primary. */
+  /** When this coordinator learned that the node has been promoted. */
   promotedAtMs: number;
   probedUntilMs: number;
   /** The configuration revision from which that probe has its checks. */

@@ -6,7 +6,7 @@ import type { ScheduledNode } from "../../common/model/assignment.js";
 import type { NodeKey } from "../../common/model/node.js";
 import type { NodeRecord } from "../state/model.js";
 import type { DeciderContext } from "./context.js";
-import type { ReportStore } from "./report-store.js";
+import type { ReportStore } from "../evidence/report-store.js";
 import { STABLE_SWEEP_MS } from "./node-tracker.js";
 import type { TrackedNode } from "./node-tracker.js";
 import type { Verdict } from "./verdict.js";

@@ -16,9 +16,10 @@ import {
   aNode,
   aReport,
 } from "../../test/support/decision-fixtures.js";
-import { toEvidence } from "./evidence.js";
-import type { Evidence, ObserverRole } from "./evidence.js";
-import { ReportStore } from "./report-store.js";
+import { toEvidence } from "../evidence/evidence.js";
+import type { Evidence, ObserverRole } from "../evidence/evidence.js";
+import { DEFAULT_VERDICT_RULES } from "../cluster-types/verdict-rules.js";
+import { ReportStore } from "../evidence/report-store.js";
 import { evaluateNode, evaluateUnchecked } from "./verdict.js";
 import type { Verdict } from "./verdict.js";
 
@@ -72,6 +73,7 @@ function verdictFor(observers: readonly Observed[], context: Context = {}): Verd
     isLocalExpected: () => context.isLocalExpected ?? hasLocal,
     memberCount: context.memberCount ?? 1,
     mayProbe: true,
+    rules: DEFAULT_VERDICT_RULES,
   });
 }
 

@@ -1,12 +1,12 @@
 /** One coordinator's verdict on one node: conclusive evidence first, then the worst of its checks. */
-import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import type { CheckConfig } from "../../common/config/checks/index.js";
 import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import type { NodeState } from "../../common/model/node.js";
+import type { VerdictRules } from "../cluster-types/verdict-rules.js";
 import { describeProblem, evaluateCheck } from "./check-verdict.js";
 import type { CheckState, CheckVerdict } from "./check-verdict.js";
-import { isResponding, isCounted, isRefused } from "./evidence.js";
-import type { Evidence } from "./evidence.js";
+import { isResponding, isCounted, isRefused } from "../evidence/evidence.js";
+import type { Evidence } from "../evidence/evidence.js";
 
 export type Verdict = {
   /** `unknown` means too little or mixed evidence, so the committed state stays. */
@@ -27,14 +27,11 @@ export type Verdict = {
 };
 
 export type VerdictContext = {
-  readonly cluster: Pick<ClusterConfig, "checks" | "failoverPolicy">;
+  readonly cluster: Pick<ClusterConfig, "checks">;
   readonly isLocalExpected: (check: CheckConfig) => boolean;
   readonly memberCount: number;
   readonly mayProbe: boolean;
-  /** Failover takes a conclusive failure for an exit and skips fencing, but one firewall rule can refuse all other hosts. */
-  readonly needsLocalProof?: boolean;
-  /** See `CheckVerdictContext`. */
-  readonly patienceMs?: number;
+  readonly rules: VerdictRules;
 };
 
 /** How many remote observers must get refused connections for a conclusive failure without the local agent. */
@@ -54,7 +51,7 @@ const CONCLUSIVELY_DOWN = {
 export function evaluateNode(evidence: readonly Evidence[], context: VerdictContext): Verdict {
   const { checks } = context.cluster;
   const isInformed = evidence.some(isCounted);
-  const failure = conclusiveFailure(evidence, context.needsLocalProof);
+  const failure = conclusiveFailure(evidence, context.rules.needsLocalProof);
   if (failure !== null) return { ...CONCLUSIVELY_DOWN, ...failure };
   const verdicts = checks.map((check) =>
     evaluateCheck(
@@ -64,8 +61,7 @@ export function evaluateNode(evidence: readonly Evidence[], context: VerdictCont
         isLocalExpected: context.isLocalExpected(check),
         memberCount: context.memberCount,
         mayProbe: context.mayProbe,
-        patienceMs: context.patienceMs ?? 0,
-        busyTimeoutMs: (context.cluster.failoverPolicy ?? CONFIG_DEFAULTS.failover).busyTimeoutMs,
+        rules: context.rules,
       },
     ),
   );
@@ -84,7 +80,7 @@ export function evaluateNode(evidence: readonly Evidence[], context: VerdictCont
 
 /**
  * The verdict on a stopped container: a check that passes has reached another program. Only the evidence can make it
- * conclusive, because failover then skips fencing, and the container may have started since its agent's last report.
+ * conclusive, because that counts as proof of an exit, and the container may have started since its agent's last report.
  */
 export function stoppedVerdict({ isConclusive, isProbeWanted }: Verdict): Verdict {
   const rule = "its agent reports that its container is not running";

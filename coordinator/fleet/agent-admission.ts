@@ -156,7 +156,7 @@ export class AgentAdmission {
 /**
  * Decides whether a new stream may take over an agent ID that has a live stream. The same process may (its old stream
  * broke on one side only), and so may a new process on the same host (a restart). Another host may not, nor
- * may a duplicate that has left its Redis servers to the connected agent. A copy of the host never replaces the original.
+ * may a duplicate that has left its servers to the connected agent. A copy of the host never replaces the original.
  * @throws ClusterduckError CONFLICT
  */
 export function assertMayConnect(

@@ -48,7 +48,7 @@ export type AgentHello = AgentDescription &
     readonly commands: readonly string[];
     /** Names of the commands with which the agent may start pool servers. */
     readonly serverCommands: readonly string[];
-    /** The agent has left its Redis servers to another agent with this ID. */
+    /** The agent has left its servers to another agent with this ID. */
     readonly isStandby?: boolean;
     /** The message without its nodes and proxies. Modules read their own fields from it. */
     readonly wire: Hello;

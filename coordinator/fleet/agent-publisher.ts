@@ -105,7 +105,7 @@ export class AgentPublisher {
     else for (const id of new Set(agentIds)) this.#sendAssignment(id);
   }
 
-  /** Both sides visit all of an agent's nodes for any change, so the changes of a mass failover share their messages. */
+  /** Both sides visit all of an agent's nodes for any change, so the changes of a mass failure share their messages. */
   #sendAssignment(id: string): void {
     const agent = this.#agents.get(id);
     if (agent === undefined || this.#assignmentPauses.has(id)) return void this.#assignmentPauses.get(id)?.();

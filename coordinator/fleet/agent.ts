@@ -73,7 +73,7 @@ export class FleetAgent {
     const receivedSequence = isSameBoot && this.#hasConnected ? this.lastSequence : 0;
     if (!isSameBoot) {
       this.#recordReplacedBoot(this.hello.bootId);
-      // An agent that has no Redis servers to fence sends no lease request that would clear the list.
+      // An agent that has no servers to fence sends no request that would clear the list.
       this.facts.guards = [];
       this.facts.guardedRunIds = [];
       this.process = {};
@@ -159,7 +159,7 @@ export class FleetAgent {
     this.acknowledge();
   }
 
-  /** The run IDs of the Redis servers that the agent can fence. Empty for an older agent. */
+  /** The run IDs of the servers that the agent can fence. Empty for an older agent. */
   get guardedRunIds(): readonly string[] {
     return this.facts.guardedRunIds ?? [];
   }

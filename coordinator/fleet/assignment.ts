@@ -1,28 +1,27 @@
 import { isDeepStrictEqual } from "node:util";
 import { scheduledChecks } from "../../common/config/node-checks.js";
-import type { ScheduledNode, FencingPolicy } from "../../common/model/assignment.js";
+import type { ScheduledNode } from "../../common/model/assignment.js";
 import { memoizeByObject } from "../../common/memoize.js";
 import { GroupedMap } from "../state/grouped-map.js";
-import { numericAddrOf, parseAddress } from "../../common/model/address.js";
-import { plansFailover } from "../../common/config/cluster-types.js";
+import { parseAddress } from "../../common/model/address.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
+import { regroupedClustersOf } from "../cluster-types/promotions.js";
+import { rulesOf } from "../cluster-types/rules-of.js";
+import type { RuleState } from "../cluster-types/rules.js";
 import { canonicalHost } from "./agent-location.js";
 import type { VerifiedLocation } from "./agent-location.js";
 import { mayAccessCluster } from "./fleet.js";
 import type { AppliedEntry } from "../replica/replica.js";
 import { definitionOf } from "../state/commands.js";
-import { knownAgentOf, clusterConfig, clusterNodes, declaredNodes } from "../state/state.js";
-import { allows } from "../state/features.js";
 import type { NodeRecord, StateView } from "../state/model.js";
-import { ipRoutesOf, failoverPolicyOf } from "../state/failover/policy.js";
-import { isObserved, primaryRecord } from "../state/failover/primary.js";
 import { networkScopeOf, commonNetwork } from "../state/nodes/traffic.js";
+import { clusterConfig, clusterNodes, declaredNodes } from "../state/state.js";
 
 export type PlannedAgent = VerifiedLocation & { readonly id: string; readonly isConnected: boolean };
 
-type PlanState = Pick<StateView, "config" | "nodes" | "agents" | "members" | "failovers" | "featureLevel">;
+type PlanState = RuleState & Pick<StateView, "members">;
 
 /** Placeholder for the host of loopback and unix addresses. */
 const LOCAL_HOST = "";
@@ -75,20 +74,14 @@ export class AssignmentPlan {
   onStateChange(applied: Pick<AppliedEntry, "command" | "events"> | null): readonly string[] | "all" {
     const { command, events = [] } = applied ?? {};
     if (command != null && !definitionOf(command).updates.includes("observers")) return [];
-    if (command?.type === "beginFailover" && allows(this.#replica.state, "keptPrimaryRecord")) return [];
     if (command?.type === "agentFound" || command?.type === "agentLost") {
       this.#updateLostByLeader(command.type === "agentFound" ? command.agent.id : command.agentId);
       return [];
     }
     if (command?.type === "declareNodes")
-      return [command.agentId, ...this.#lostByLeader, ...this.#fencingAgentsOf(events)];
-    if (command?.type === "endFailover") return this.#fencingAgentsOf(events);
-    // A newly resolved IP address can change any node's local agent. Otherwise only fencing changes: it starts when a
-    // replica joins.
-    if (command?.type === "cut" && command.transitions.every(({ ip }) => ip === undefined))
-      return this.#fencingAgentsOf(
-        command.transitions.flatMap(({ node, role }) => (role === "replica" ? node : [])),
-      );
+      return [command.agentId, ...this.#lostByLeader, ...this.#sharingAgentsOf(events)];
+    const regrouped = command == null ? null : regroupedClustersOf(this.#replica.state, command, events);
+    if (regrouped !== null) return this.#sharingAgentsOf(regrouped);
     if (applied === null) for (const id of this.#agents.keys()) this.#updateLostByLeader(id);
     this.#undeclared = null;
     return "all";
@@ -116,9 +109,8 @@ export class AssignmentPlan {
     for (const record of [...declaredNodes(state, agentId), ...this.#nodesAt(hosts)]) {
       const scheduled = this.#localAgentOf(record) === agentId ? scheduledNode(state, record) : null;
       if (scheduled === null) continue;
-      const guard = fencingPolicyOf(state, record);
-      const field = isObserved(state, record.cluster) ? "observedGuard" : "guard";
-      assignment.set(nodeKey(record), guard === null ? scheduled : { ...scheduled, [field]: guard });
+      const rules = rulesOf(clusterConfig(state, record.cluster));
+      assignment.set(nodeKey(record), rules.completeAssignment(state, record, scheduled));
     }
     return assignment;
   }
@@ -184,11 +176,11 @@ export class AssignmentPlan {
     return [...new Set(keys)].flatMap((key) => nodes.get(key) ?? []);
   }
 
-  /** The local agents of these clusters' nodes. Each fencing setting lists all other nodes of its Redis cluster. */
-  #fencingAgentsOf(changes: readonly { readonly cluster: string }[]): readonly string[] {
+  /** The local agents of these clusters' nodes, where a node's assignment depends on the other nodes. */
+  #sharingAgentsOf(changes: readonly { readonly cluster: string }[]): readonly string[] {
     const { state } = this.#replica;
     return [...new Set(changes.map(({ cluster }) => cluster))]
-      .filter((cluster) => plansFailover(clusterConfig(state, cluster)?.failover))
+      .filter((cluster) => rulesOf(clusterConfig(state, cluster)).hasSharedAssignments(state, cluster))
       .flatMap((cluster) =>
         clusterNodes(state, cluster).flatMap((record) => this.#localAgentOf(record) ?? []),
       );
@@ -206,32 +198,6 @@ function undeclaredByHost(nodes: PlanState["nodes"]): Map<string, NodeKey[]> {
     }
   }
   return byHost;
-}
-
-/** A node's fencing settings. Null unless automatic failover is possible, because only then can a split brain arise. */
-export function fencingPolicyOf(state: PlanState, record: NodeRecord): FencingPolicy | null {
-  const cluster = clusterConfig(state, record.cluster);
-  // A server that never joined the cluster has its own data and perhaps its own clients, so it is never fenced.
-  if (record.hasJoined !== true || cluster === undefined || !plansFailover(cluster.failover)) return null;
-  const primary = primaryRecord(state, cluster.name);
-  if (!allows(state, "leases") || primary === undefined) return null;
-  const others = clusterNodes(state, cluster.name).filter((other) => other !== record);
-  if (others.length === 0) return null;
-  const routes = ipRoutesOf(failoverPolicyOf(state, cluster.name), [record, ...others]);
-  // Once the log names the agent, a leader relies on it, so this coordinator must not grant a lease of its own.
-  const isNew = primary.to === record.addr && knownAgentOf(state, record) === undefined;
-  const leaseMs = isNew ? primary.replication?.terms?.leaseMs : undefined;
-  const shared = {
-    ...(Object.keys(routes).length === 0 ? {} : { routes }),
-    ...(leaseMs === undefined || !allows(state, "safetyCore") ? {} : { firstLeaseMs: leaseMs }),
-  };
-  if (cluster.failsafe === false) return { others: [], ...shared };
-  const hasNames = others.some((other) => numericAddrOf(other) !== other.addr);
-  return {
-    others: others.map(numericAddrOf),
-    ...shared,
-    ...(hasNames ? { peers: others.map(({ addr }) => addr) } : {}),
-  };
 }
 
 type AssignmentDiff = {

@@ -104,6 +104,13 @@ export function heldStateOf(node: Pick<NodeRecord, "state" | "heldState">): Node
   return node.state === "unknown" ? node.heldState : node.state;
 }
 
+/** The nodes that report the primary role and are not down. An override does not stop a node from being a primary. */
+export function primaryClaimants(state: Pick<StateView, "nodes">, cluster: string): readonly NodeRecord[] {
+  return clusterNodes(state, cluster).filter(
+    (node) => node.role === "primary" && heldStateOf(node) !== "down",
+  );
+}
+
 /** Whether the node has had a decision, has an override, is stopped, or is healthy without checks. */
 export function isAssessed(node: Pick<NodeRecord, "cutIndex" | "overlay" | "state" | "isStopped">): boolean {
   return node.cutIndex > 0 || node.overlay !== null || node.state !== "unknown" || node.isStopped === true;

@@ -5,9 +5,9 @@ import { formatAddress, parseAddress } from "../../../common/model/address.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { Facts } from "../../../common/model/observation.js";
 import { FENCE_ADDR } from "../../../common/redis/status.js";
-import { isForeignNode, primaryClaimants, primaryRecord } from "../../state/failover/primary.js";
+import { isForeignNode, primaryRecord } from "../../state/failover/primary.js";
 import type { NodeRecord } from "../../state/model.js";
-import { clusterConfig, clusterNodes, heldStateOf } from "../../state/state.js";
+import { clusterConfig, clusterNodes, heldStateOf, primaryClaimants } from "../../state/state.js";
 import type { ControlContext } from "../context.js";
 
 export type RoleAnomaly = {

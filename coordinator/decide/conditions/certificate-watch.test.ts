@@ -8,7 +8,7 @@ import { IncidentTier } from "../../../test/support/incident-tier.js";
 import { NodeCertificateWatch } from "./certificate-watch.js";
 import { certificatesOf } from "./certificates.js";
 import type { NodeCertificates } from "./certificates.js";
-import type { Evidence } from "../evidence.js";
+import type { Evidence } from "../../evidence/evidence.js";
 
 const [A, B, C] = ["10.0.0.1:443", "10.0.0.2:443", "10.0.0.3:443"];
 const [D, E] = ["10.0.0.4:443", "10.0.0.5:443"];

@@ -1,7 +1,7 @@
 import { EXPIRY_FACT, EXPIRY_WARNING_DAYS } from "../../../common/model/node-certificate.js";
 import type { ExpiryDays } from "../../../common/model/node-certificate.js";
-import { isCounted } from "../evidence.js";
-import type { Evidence } from "../evidence.js";
+import { isCounted } from "../../evidence/evidence.js";
+import type { Evidence } from "../../evidence/evidence.js";
 
 /** What the health checks currently see of one node's TLS certificates. */
 export type NodeCertificates = {

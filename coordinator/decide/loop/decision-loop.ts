@@ -9,6 +9,7 @@ import type { Logger } from "../../../common/logging/logger.js";
 import type { Ballot, BallotEvidence, Transition } from "../../../common/model/decision.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import type { Facts, ObservationReport } from "../../../common/model/observation.js";
+import { promotedNodeOf } from "../../cluster-types/promotions.js";
 import type { Fleet } from "../../fleet/fleet.js";
 import type { NodeRecord } from "../../state/model.js";
 import { Decider } from "../decider.js";
@@ -19,7 +20,7 @@ import {
   nearestFirst,
   toBallotEvidence,
   type Evidence,
-} from "../evidence.js";
+} from "../../evidence/evidence.js";
 import { certificatesOf } from "../conditions/certificates.js";
 import type { NodeCertificates } from "../conditions/certificates.js";
 import { describeHold, factsOf, presentCause, warningsOf } from "../explain.js";
@@ -31,8 +32,7 @@ import { definitionOf } from "../../state/commands.js";
 import { AgentAbsences } from "./agent-absences.js";
 import { CheckDispatcher } from "./check-dispatcher.js";
 import { ChoreRunner } from "./chore-runner.js";
-import { hasResponded } from "../report-store.js";
-import type { Command } from "../../state/commands.js";
+import { hasResponded } from "../../evidence/report-store.js";
 import type { ChoreRunnerOptions } from "./chore-runner.js";
 
 export type DecisionLoopOptions = Pick<ChoreRunnerOptions, "moduleChores"> & {
@@ -160,7 +160,7 @@ export class DecisionLoop {
     return factsOf(this.#evidence(node));
   }
 
-  /** The facts of the nearest `info` check of a Redis server, and the monotonic time of its last reply to any observer. */
+  /** The facts of the nearest check that has a run ID, and the monotonic time of the node's last reply to any observer. */
   repliesOf(node: NodeRef): { readonly facts: Facts; readonly repliedAtMs: number | null } {
     const evidence = this.#evidence(node);
     const replies = evidence.map(({ history }) => history.report).filter(hasResponded);
@@ -311,12 +311,6 @@ export class DecisionLoop {
   #nowMs(): number {
     return this.#options.clock.monotonicMs();
   }
-}
-
-function promotedNodeOf(state: Replica["state"], command: Command | null): NodeRef | null {
-  if (command?.type === "beginFailover") return { cluster: command.cluster, addr: command.to };
-  const record = command?.type === "endFailover" ? state.failovers.get(command.id) : undefined;
-  return record?.end?.run === undefined ? null : { cluster: record.cluster, addr: record.to };
 }
 
 /** The log fields of a decision. */

@@ -18,8 +18,8 @@ import type {
 } from "./model.js";
 import type { CommandResult } from "../model.js";
 import { endPredictions } from "./predictions.js";
-import { currentPrimary, primaryClaimants, primaryRecord } from "./primary.js";
-import { clusterConfig } from "../state.js";
+import { currentPrimary, primaryRecord } from "./primary.js";
+import { clusterConfig, primaryClaimants } from "../state.js";
 import { failoverInProgress } from "./failover-records.js";
 
 /** A cluster has at most one failover in progress. */

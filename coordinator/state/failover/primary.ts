@@ -4,7 +4,7 @@ import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import type { FailoverEnd, FailoverRecord, FenceRecord } from "./model.js";
 import type { NodeRecord, StateView } from "../model.js";
-import { clusterConfig, clusterNodes, heldStateOf } from "../state.js";
+import { clusterConfig, clusterNodes, heldStateOf, primaryClaimants } from "../state.js";
 import { failoverPolicyOf } from "./policy.js";
 import { clusterFailovers } from "./failover-records.js";
 import { allows } from "../features.js";
@@ -86,13 +86,6 @@ function checkedPrimary(state: Pick<StateView, "nodes">, cluster: string): Prima
     .filter(({ role }) => role === "primary")
     .sort((left, right) => right.sinceMs - left.sinceMs);
   return last === undefined ? null : { node: last, isServing: false };
-}
-
-/** The nodes that report the primary role and are not down. An override does not stop a node from being a primary. */
-export function primaryClaimants(state: Pick<StateView, "nodes">, cluster: string): readonly NodeRecord[] {
-  return clusterNodes(state, cluster).filter(
-    (node) => node.role === "primary" && heldStateOf(node) !== "down",
-  );
 }
 
 /** The only claimant in a cluster that has a check with `roles`. Undefined in all other cases. */

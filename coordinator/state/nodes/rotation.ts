@@ -14,7 +14,7 @@ import { legacyRotation } from "./legacy-rotation.js";
 import { chooseRotation } from "./ranking.js";
 import { clusterConfig, clusterNodes, heldStateOf } from "../state.js";
 
-type RotationState = Pick<StateView, "nodes" | "config" | "panics" | "failovers" | "featureLevel">;
+export type RotationState = Pick<StateView, "nodes" | "config" | "panics" | "failovers" | "featureLevel">;
 
 /** The rotation of a new node, or of one stored before rotations existed. */
 export function firstRotation(node: Pick<NodeRecord, "state" | "heldState">, atMs: number): Rotation {

@@ -1,6 +1,6 @@
 /** The operator's commands in the simulation. They go straight into the log, without the checks of the API. */
 import type { FailoverPolicy } from "../../../common/config/schema/modules/failover-policy.js";
-import { fencingPolicyOf } from "../../../coordinator/fleet/assignment.js";
+import { fencingPolicyOf } from "../../../coordinator/cluster-types/redis/fencing-policy.js";
 import type { Command } from "../../../coordinator/state/commands.js";
 import { Intent } from "../../chaos/intent.js";
 import type { Operation } from "../../chaos/lab.js";

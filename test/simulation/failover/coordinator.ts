@@ -8,7 +8,7 @@ import { agentChores } from "../../../coordinator/decide/housekeeping.js";
 import type { AgentSessionInfo } from "../../../coordinator/decide/housekeeping.js";
 import { LeaseRecipient } from "../../../modules/redis/fencing/lease-recipient.js";
 import { FailoverManager } from "../../../modules/redis/failover/failover-manager.js";
-import { fencingPolicyOf } from "../../../coordinator/fleet/assignment.js";
+import { fencingPolicyOf } from "../../../coordinator/cluster-types/redis/fencing-policy.js";
 import type { AgentSession } from "../../../coordinator/fleet/fleet.js";
 import type { NodeRecord } from "../../../coordinator/state/model.js";
 import type { RedisFleetListener } from "../../../modules/redis/failover/redis-fleet.js";

@@ -1,7 +1,6 @@
 import { commaList } from "../../../../common/text/name-list.js";
-import { primaryClaimants } from "../../../state/failover/primary.js";
 import type { StateView } from "../../../state/model.js";
-import { clusterNodes, isActive } from "../../../state/state.js";
+import { clusterNodes, isActive, primaryClaimants } from "../../../state/state.js";
 import type { Problem } from "../../context.js";
 
 const LISTED_CLAIMANTS_MAX = 3;

@@ -3,9 +3,10 @@ import { test } from "node:test";
 
 import type { Facts } from "../../common/model/observation.js";
 import { PASSED, TIMED_OUT, aCheck, aNode, aReport } from "../../test/support/decision-fixtures.js";
-import { chooseNodeIp, roleOf, toEvidence } from "./evidence.js";
+import { roleOf } from "../cluster-types/reported-role.js";
+import { chooseNodeIp, toEvidence } from "./evidence.js";
 import type { Evidence, ObserverRole } from "./evidence.js";
-import { factsOf, warningsOf } from "./explain.js";
+import { factsOf, warningsOf } from "../decide/explain.js";
 import { ReportStore } from "./report-store.js";
 
 /** Evidence from observers, each with the IP address that it resolved the node's name to. */

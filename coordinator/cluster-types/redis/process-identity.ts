@@ -5,8 +5,8 @@
 import { isLoopbackHost } from "../../../common/net/loopback.js";
 import { primaryRecord } from "../../state/failover/primary.js";
 import type { NodeRecord, StateView } from "../../state/model.js";
-import { isCounted, isResponding, isUnanswered } from "../evidence.js";
-import type { Evidence } from "../evidence.js";
+import { isCounted, isResponding, isUnanswered } from "../../evidence/evidence.js";
+import type { Evidence } from "../../evidence/evidence.js";
 
 type State = Pick<StateView, "failovers">;
 

@@ -28,9 +28,9 @@ export type CheckHistory = {
   readonly refusedSinceMs: number | null;
   /** When the current streak of busy results began, if there is one. */
   readonly busySinceMs: number | null;
-  /** The latest node metadata, such as the Redis role. A report without `facts` leaves it unchanged. */
+  /** The latest node metadata, such as its role. A report without `facts` leaves it unchanged. */
   readonly facts: Facts;
-  /** The Redis run ID in `facts`, and when this observer first saw it. */
+  /** The run ID in `facts`, which identifies the process, and when this observer first saw it. */
   readonly process?: { readonly runId: string; readonly sinceMs: number } | undefined;
   /** When the process was reported to have exited. Null again once the node responds. */
   readonly exitedAtMs: number | null;

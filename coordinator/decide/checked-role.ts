@@ -1,14 +1,14 @@
 /** The role to commit for a node of a cluster that has a check with `roles`. */
-import { majorityOf } from "../../../common/model/majority.js";
-import type { NodeRole, NodeState } from "../../../common/model/node.js";
-import { ROLE_FACT } from "../../../common/model/observation.js";
-import { isRoleCheck } from "../../../common/config/cluster-types.js";
-import { primaryClaimants } from "../../state/failover/primary.js";
-import type { NodeRecord, StateView } from "../../state/model.js";
-import type { MemberVote } from "../context.js";
-import { isCounted, nearestFirst } from "../evidence.js";
-import type { Evidence } from "../evidence.js";
-import { SILENCE_MS } from "../tally.js";
+import { majorityOf } from "../../common/model/majority.js";
+import type { NodeRole, NodeState } from "../../common/model/node.js";
+import { ROLE_FACT } from "../../common/model/observation.js";
+import { isRoleCheck } from "../../common/config/cluster-types.js";
+import { primaryClaimants } from "../state/state.js";
+import type { NodeRecord, StateView } from "../state/model.js";
+import type { MemberVote } from "./context.js";
+import { isCounted, nearestFirst } from "../evidence/evidence.js";
+import type { Evidence } from "../evidence/evidence.js";
+import { SILENCE_MS } from "./tally.js";
 
 export type RoleEvidence = {
   /** The leader's own evidence. */

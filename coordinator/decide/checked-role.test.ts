@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { create } from "@bufbuild/protobuf";
-import { withRole } from "../../../agent/checks/reported-role.js";
-import type { Observation } from "../../../common/model/observation.js";
-import { HealthVoteSchema } from "../../../proto/gen/clusterduck/v1/tier_pb.js";
+import { withRole } from "../../agent/checks/reported-role.js";
+import type { Observation } from "../../common/model/observation.js";
+import { HealthVoteSchema } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import {
   BAD_STATUS,
   INCONCLUSIVE,
@@ -16,12 +16,12 @@ import {
   aRecord,
   aReport,
   aState,
-} from "../../../test/support/decision-fixtures.js";
-import type { NodeRecord } from "../../state/model.js";
+} from "../../test/support/decision-fixtures.js";
+import type { NodeRecord } from "../state/model.js";
 import { checkedRoleOf } from "./checked-role.js";
-import { Decider } from "../decider.js";
-import { decodeVote, encodeVote } from "../loop/vote-wire.js";
-import { SILENCE_MS } from "../tally.js";
+import { Decider } from "./decider.js";
+import { decodeVote, encodeVote } from "./loop/vote-wire.js";
+import { SILENCE_MS } from "./tally.js";
 
 const NODE = aNode(1);
 const OWN = "coordinator:c1";

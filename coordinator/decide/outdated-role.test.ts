@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { ScriptedState } from "../../../test/support/scripted-state.js";
-import { Decider } from "../decider.js";
+import { ScriptedState } from "../../test/support/scripted-state.js";
+import { Decider } from "./decider.js";
 
 const NODE = "db/127.0.0.1:1";
 const clusterWith = (type: string, check: string): string =>

@@ -1,5 +1,5 @@
 /** Applies the rule for readers to the results of the `info` health check. The leader commits the result. */
-import type { ReadObjection } from "../../../common/model/node.js";
+import { hasInfoCheck } from "../../../common/config/cluster-types.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { Facts } from "../../../common/model/observation.js";
 import { readObjectionTo } from "../../../common/redis/read-rule.js";
@@ -7,35 +7,22 @@ import { statusFrom } from "../../../common/redis/status.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
 import { failoverInProgress } from "../../state/failover/failover-records.js";
 import { currentPrimary, primaryRecord } from "../../state/failover/primary.js";
+import { allows } from "../../state/features.js";
 import type { NodeRecord } from "../../state/model.js";
 import { clusterConfig } from "../../state/state.js";
-import type { DeciderContext } from "../context.js";
-import { isCounted, nearestFirst } from "../evidence.js";
-import type { Evidence } from "../evidence.js";
-
-type State = DeciderContext["state"];
-type EvidenceSource = (node: NodeRecord) => readonly Evidence[];
-
-export type ReadVerdict = {
-  readonly objection: ReadObjection | undefined;
-  /** When a working primary was first seen without this server. Null if the server misses no writes. */
-  readonly missingSinceMs: number | null;
-};
+import { isCounted, nearestFirst } from "../../evidence/evidence.js";
+import type { Evidence } from "../../evidence/evidence.js";
+import type { ReadVerdict, ReadVerdictInput, RuleState } from "../rules.js";
 
 const NO_OBJECTION: ReadVerdict = { objection: undefined, missingSinceMs: null };
 
 /** Without a current response, the committed objection stays, so a restart of the coordinators changes nothing. */
 export function readVerdictOf(
-  state: State,
+  state: RuleState,
   record: NodeRecord,
-  input: {
-    readonly evidenceOf: EvidenceSource;
-    readonly isConclusivelyDown: boolean;
-    /** From the previous verdict. */
-    readonly missingSinceMs: number | null;
-    readonly nowMs: number;
-  },
-): ReadVerdict {
+  input: ReadVerdictInput,
+): ReadVerdict | null {
+  if (!hasInfoCheck(clusterConfig(state, record.cluster)) || !allows(state, "readObjections")) return null;
   const { evidenceOf, nowMs } = input;
   const own = latestInfo(evidenceOf(record));
   if (input.isConclusivelyDown) return { objection: "unsynced", missingSinceMs: null };
@@ -77,7 +64,11 @@ type PrimaryData = {
   readonly writableAtMs: number | null;
 };
 
-function primaryDataOf(state: State, cluster: string, evidenceOf: EvidenceSource): PrimaryData | null {
+function primaryDataOf(
+  state: RuleState,
+  cluster: string,
+  evidenceOf: ReadVerdictInput["evidenceOf"],
+): PrimaryData | null {
   const node = currentPrimary(state, cluster)?.node;
   if (node === undefined) return null;
   const record = primaryRecord(state, cluster);
@@ -101,7 +92,7 @@ function primaryDataOf(state: State, cluster: string, evidenceOf: EvidenceSource
 
 /** In a chain, the link stays up when the replica in the middle stops receiving writes. */
 function hasStaleSource(
-  state: State,
+  state: RuleState,
   { cluster }: NodeRecord,
   { source }: ServerStatus,
   primaryAddr: string | undefined,

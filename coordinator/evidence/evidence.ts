@@ -2,7 +2,6 @@
 import { ABSTAIN_LEVEL, freshnessMs, timeoutFactor } from "../../common/model/assignment.js";
 import type { CheckConfig } from "../../common/config/checks/index.js";
 import type { BallotEvidence } from "../../common/model/decision.js";
-import type { NodeRole } from "../../common/model/node.js";
 import { isSilence } from "../../common/model/observation.js";
 import type { CheckReason, Observation } from "../../common/model/observation.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
@@ -164,23 +163,6 @@ const ROLES: readonly ObserverRole[] = ["local", "own", "peer"];
 
 export function nearestFirst(evidence: readonly Evidence[]): readonly Evidence[] {
   return [...evidence].sort((a, b) => ROLES.indexOf(a.role) - ROLES.indexOf(b.role));
-}
-
-/**
- * The node's Redis role, and the reason why it is a standby (empty if it is not). For each check, the nearest observer
- * decides. The `info` check takes precedence, because it queries the role and others only infer it.
- */
-export function roleOf(evidence: readonly Evidence[]): { role: NodeRole | null; standby: string } {
-  const byCheck = new Map<string, Evidence>();
-  for (const each of nearestFirst(currentEvidence(evidence))) {
-    if (each.history.facts["role"] !== undefined && !byCheck.has(each.check.id))
-      byCheck.set(each.check.id, each);
-  }
-  const reported = [...byCheck.values()];
-  const role = (reported.find(({ check }) => check.type === "info") ?? reported[0])?.history.facts["role"];
-  const standby =
-    reported.map(({ history }) => history.facts["standby"] ?? "").find((reason) => reason !== "") ?? "";
-  return { role: role === "primary" || role === "replica" ? role : null, standby };
 }
 
 /**

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { nodeRecord } from "../../../test/support/fake-replica.js";
-import type { Evidence } from "../evidence.js";
+import type { Evidence } from "../../evidence/evidence.js";
 import { withoutStaleLookups } from "./process-identity.js";
-import { desiredChange } from "../transitions.js";
+import { desiredChange } from "../../decide/transitions.js";
 
 function seen(role: string, ip: string | undefined, reason?: string): Evidence {
   const observation = { outcome: reason === undefined ? "passed" : "failed", reason };
