@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 
 import type { FileConfig, ReplicatedConfig } from "../../common/config/model.js";
-import { olderForms } from "../state/migrate.js";
+import { olderForms } from "../state/migrations/migrate.js";
 import { stableJson } from "../state/state.js";
 
 export type ConfigFile = {

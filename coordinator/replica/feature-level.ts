@@ -1,8 +1,8 @@
 import type { FileConfig } from "../../common/config/model.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
-import { explicitDefaultsOf } from "../state/config/explicit-defaults.js";
-import type { ExplicitDefaults } from "../state/config/explicit-defaults.js";
+import { explicitDefaultsOf } from "../state/migrations/explicit-defaults.js";
+import type { ExplicitDefaults } from "../state/migrations/explicit-defaults.js";
 import { SINCE, commonLevel } from "../state/features.js";
 import type { Replica } from "./replica.js";
 

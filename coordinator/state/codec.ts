@@ -2,7 +2,7 @@
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { isCommandType } from "./commands.js";
 import type { Command, StampedCommand } from "./commands.js";
-import { migrateConfig } from "./migrate.js";
+import { migrateConfig } from "./migrations/migrate.js";
 
 /** Version of the envelope around a command. The commands themselves are versioned by features.ts. */
 const VERSION = 1;
@@ -41,7 +41,7 @@ export function decodeCommand(payload: Uint8Array, index: number): StampedComman
   return { ...stored, command: migrateCommand(stored.command) };
 }
 
-/** Fills in the fields that an older version did not write. See migrate.ts. */
+/** Fills in the fields that an older version did not write. See migrations/migrate.ts. */
 function migrateCommand(stored: Command): Command {
   return stored.type === "applyConfig" ? { ...stored, config: migrateConfig(stored.config) } : stored;
 }

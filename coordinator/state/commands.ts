@@ -29,7 +29,7 @@ import type { CommandResult, StateView } from "./model.js";
 import { addNode, declareNodes, removeNode, setOverlay } from "./nodes/nodes.js";
 import { endServer, missServer, noteServer, startPoolServer, stopPoolServer } from "./nodes/pool-servers.js";
 import { noteRequests } from "./nodes/request-failures.js";
-import { applyFeatureLevel } from "./raise-level.js";
+import { applyFeatureLevel } from "./migrations/raise-level.js";
 import { moveRollout } from "./proxies/rollouts.js";
 import { controlRestart, startRestart } from "./restarts/restarts.js";
 import { stepRestart } from "./restarts/steps.js";

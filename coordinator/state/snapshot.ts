@@ -2,7 +2,7 @@ import { ClusterduckError, causedBy } from "../../common/errors.js";
 import { counted } from "../../common/text/plural.js";
 import { newerDataError } from "./codec.js";
 import { allows, assertLevelSupported } from "./features.js";
-import { asStored, migrateConfig, migrateRecord } from "./migrate.js";
+import { asStored, migrateConfig, migrateRecord } from "./migrations/migrate.js";
 import type { RunRecord, StateView } from "./model.js";
 import type { TriggerEventData } from "./triggers/model.js";
 import { emptyState } from "./state.js";

@@ -20,7 +20,8 @@ import { temporaryFolder } from "../support/at-end.js";
 import { FIXTURE_LEVELS, shownAt, unpack } from "../support/stored/fixture.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-const ADD_A_DEFAULT = "Make the new field optional, or give it a default in coordinator/state/migrate.ts";
+const ADD_A_DEFAULT =
+  "Make the new field optional, or give it a default in coordinator/state/migrations/migrate.ts";
 const [FORMER_PRIMARY, PRIMARY] = ["127.0.0.1:6401", "127.0.0.1:6402"];
 
 test("the current feature level has a fixture", () => {

@@ -11,7 +11,7 @@ import type { ApplyContext } from "../context.js";
 import { expirePrimaryRecord } from "../failover/failovers.js";
 import { followRename } from "../failover/rename.js";
 import { differenceOf, archiveConfig, describeDifference } from "./config-history.js";
-import { asStored, configAtLevel } from "../migrate.js";
+import { asStored, configAtLevel } from "../migrations/migrate.js";
 import type { ConfigRecord, ProjectedFileRecord } from "./model.js";
 import type { CommandResult, NodeRecord } from "../model.js";
 import {

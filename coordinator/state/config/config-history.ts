@@ -3,7 +3,7 @@ import type { ReplicatedConfig } from "../../../common/config/model.js";
 import { keepLast, MAX_FORMER_CONFIGS, MAX_FORMER_CONFIGS_SIZE } from "../bounds.js";
 import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
-import { configAtLevel } from "../migrate.js";
+import { configAtLevel } from "../migrations/migrate.js";
 import type { ConfigRecord } from "./model.js";
 import { quoteList, stableJson } from "../state.js";
 
@@ -26,18 +26,6 @@ export function archiveConfig(
     ...balancers.map((text) => text.replace(" ", " balancer ")),
   ];
   return { origin: { atMs, by, reason, what: summary.join("; ") } };
-}
-
-/** The first configuration is applied before the feature level is raised, so its origin is recovered from its event. */
-export function backfillConfigOrigin({ state }: ApplyContext): void {
-  const { config, events } = state;
-  const event = events.findLast(
-    ({ type, data }) => type === "config" && data["revision"] === config.revision,
-  );
-  if (event === undefined) return;
-  const { atMs, data } = event;
-  const by = typeof data["by"] === "string" ? data["by"] : "";
-  state.config = { ...config, origin: { atMs, by, reason: "", what: "" } };
 }
 
 type Named = Readonly<Record<string, unknown>>;

@@ -111,3 +111,8 @@ export function isNewPrediction(
   const open = openDecision(state, cluster);
   return open === undefined || (open.action === "wait" && action === "failover");
 }
+
+/** Completes a text about a new primary. */
+export function inPlaceOf(from: string | null): string {
+  return from === null ? "" : `, in place of ${from}`;
+}

@@ -16,6 +16,7 @@ import type {
   FailoverStep,
   ReplicationEvidence,
 } from "./model.js";
+import { withoutNewerFields } from "../migrations/legacy-failovers.js";
 import type { CommandResult } from "../model.js";
 import { endPredictions } from "./predictions.js";
 import { currentPrimary, primaryRecord } from "./primary.js";
@@ -48,18 +49,9 @@ export function beginFailover(
   }
   const id = String(index);
   const replaced = from ?? replacedPrimary(context, cluster, to);
-  const details = allows(state, "replicationEvidence")
-    ? { ...(replaced === null ? {} : { replaced }), ...(reason === undefined ? {} : { reason }) }
-    : {};
-  const cause = isForStall === true && allows(state, "leaseTerms") ? { isForStall } : {};
-  const interim = isInterim === true && allows(state, "safetyCore") ? { isInterim } : {};
-  const isOverridden =
+  const ignoresOverride =
     isInterim === true && state.nodes.get(nodeKey({ cluster, addr: to }))?.overlay !== null;
-  const routing =
-    isOverridden && allows(state, "unattendedFailover")
-      ? { ignoresOverride: true as const, ...(hasPriorityZero && { hasPriorityZero }) }
-      : {};
-  const record = {
+  const record = withoutNewerFields(state, {
     id,
     cluster,
     from,
@@ -67,11 +59,12 @@ export function beginFailover(
     by,
     beganAtMs: atMs,
     end: null,
-    ...details,
-    ...cause,
-    ...interim,
-    ...routing,
-  };
+    ...(replaced !== null && { replaced }),
+    ...(reason !== undefined && { reason }),
+    ...(isForStall === true && { isForStall }),
+    ...(isInterim === true && { isInterim }),
+    ...(ignoresOverride && { ignoresOverride, ...(hasPriorityZero && { hasPriorityZero }) }),
+  });
   state.failovers.set(id, record);
   trimHistory(state);
   reportBegin(context, record);

@@ -10,7 +10,8 @@ import { acceptsTraffic, mayServeReads } from "./traffic.js";
 import { allows } from "../features.js";
 import type { NodeRecord, StateView } from "../model.js";
 import { asRouted, currentPrimary, primaryRecord } from "../failover/primary.js";
-import { legacyRotation } from "./legacy-rotation.js";
+import { legacyRotation } from "../migrations/legacy-rotation.js";
+import { placeOfUnknown } from "./place-of-unknown.js";
 import { chooseRotation } from "./ranking.js";
 import { clusterConfig, clusterNodes, heldStateOf } from "../state.js";
 
@@ -48,11 +49,14 @@ export function rotationChanges(state: RotationState, name: string, atMs: number
   const counted = protectedNodes(nodes, cluster);
   const ranking = { policy: cluster.policy, size: counted.length, isInPanic: state.panics.has(name), atMs };
   const chosen = allows(state, "rankedRotation")
-    ? chooseRotation(open, ranking)
+    ? chooseRotation(
+        open.filter((node) => mayTakeTraffic(state, node)),
+        ranking,
+      )
     : legacyRotation(open, { ...ranking, state, counted, cluster: name, primary });
   const changed: NodeRecord[] = [];
   for (const [at, node] of nodes.entries()) {
-    const wanted = fixed[at] ?? chosen.get(node) ?? node.rotation;
+    const wanted = fixed[at] ?? chosen.get(node) ?? placeOfState(node);
     const { place, rule }: Placement =
       wanted.place === "in" && lacksData(state, node) ? { place: "out", rule: "data" } : wanted;
     const { rotation } = node;
@@ -103,21 +107,24 @@ export function placeOfOverlay({ kind }: Overlay): Placement {
   return { place: kind === "drain" ? "draining" : "out", rule: "overlay" };
 }
 
-/** The place that an override, a role or a conclusive failure dictates. Null if it depends on the other nodes. */
+/** The place that an override, a role or a conclusive failure dictates. Null if there is none. */
 function fixedPlaceOf(node: NodeRecord, inputs: RotationInputs): Placement | null {
   const { state } = inputs;
   if (node.isStopped === true) return placeOfStopped(node);
   const { overlay } = asRouted(state, node);
   if (overlay !== null) return placeOfOverlay(overlay);
   if (node.standby !== "" || isRivalPrimary(node, inputs)) return { place: "out", rule: "standby" };
-  const isRanked = allows(state, "rankedRotation");
-  const isHealthy = heldStateOf(node) === "healthy";
-  const failed = isHealthy ? null : placeOfUnhealthy(node, inputs);
-  if (node.state === "unknown" && (!isRanked || failed !== null)) return placeOfUnknown(node);
-  if (failed !== null || !isRanked) return failed;
-  // Such a node takes no traffic, so the ranking must not count on it.
-  const isIdle = lacksData(state, node) || !acceptsTraffic(state, node);
-  return isIdle ? { place: isHealthy ? "in" : "out", rule: "state" } : null;
+  const failed = heldStateOf(node) === "healthy" ? null : placeOfUnhealthy(node, inputs);
+  return failed !== null && node.state === "unknown" ? placeOfUnknown(node) : failed;
+}
+
+/** The ranking must not count on a node that takes no traffic. Such a node is placed by its state alone. */
+function mayTakeTraffic(state: RotationState, node: NodeRecord): boolean {
+  return !lacksData(state, node) && acceptsTraffic(state, node);
+}
+
+function placeOfState(node: NodeRecord): Placement {
+  return { place: heldStateOf(node) === "healthy" ? "in" : "out", rule: "state" };
 }
 
 /** A wrong response is worse than none, so no safeguard keeps a replica without the data in rotation. */
@@ -146,13 +153,6 @@ function isRivalPrimary(node: NodeRecord, { cluster, primary }: RotationInputs):
 function primaryOf(state: RotationState, cluster: string): NodeRecord | null {
   const addr = primaryRecord(state, cluster)?.to;
   return addr === undefined ? null : (state.nodes.get(nodeKey({ cluster, addr })) ?? null);
-}
-
-/** An unknown node keeps its rotation. After an override, standby or lack of data ends, its last known state decides. */
-function placeOfUnknown({ rotation, heldState }: NodeRecord): Placement {
-  if (!["overlay", "standby", "data"].includes(rotation.rule)) return rotation;
-  if (heldState === "unknown") return { place: "out", rule: "new" };
-  return { place: heldState === "healthy" ? "in" : "out", rule: "state" };
 }
 
 function placeOfUnhealthy(

@@ -3,7 +3,7 @@ import type { BalancerConfig } from "../../../common/config/schema/balancers/bal
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
-import { balancerAtLevel } from "../migrate.js";
+import { balancerAtLevel } from "../migrations/migrate.js";
 import type { CommandResult, StateView } from "../model.js";
 import type { RolloutRecord } from "./model.js";
 import { stableJson } from "../state.js";

@@ -195,7 +195,6 @@ function endsWithNeededResolution(state: State, queue: readonly RunRecord[]): bo
  */
 export function createFailoverRuns(context: ApplyContext, failover: FailoverReport): void {
   const { state } = context;
-  if (!allows(state, "failoverReports")) return;
   const { cluster } = failover;
   const addrs = addrsWithPrimary(state, { cluster, addr: primaryRecord(state, cluster)?.to ?? failover.to });
   const event = { ...newEvent(context, { type: "failover", cluster }, addrs), failover };

@@ -6,9 +6,10 @@ import { soleClaimant } from "../failover/primary.js";
 import { allows } from "../features.js";
 import type { NodeRecord, StateView } from "../model.js";
 import { heldStateOf } from "../state.js";
-import { isSuppressed } from "./damping.js";
-import { allowedRemovals } from "./ranking.js";
-import type { RankingInputs } from "./ranking.js";
+import { isSuppressed } from "../nodes/damping.js";
+import { placeOfUnknown } from "../nodes/place-of-unknown.js";
+import { allowedRemovals } from "../nodes/ranking.js";
+import type { RankingInputs } from "../nodes/ranking.js";
 
 type LegacyInputs = RankingInputs & {
   readonly state: Pick<StateView, "nodes" | "config" | "failovers" | "featureLevel">;
@@ -19,7 +20,7 @@ type LegacyInputs = RankingInputs & {
   readonly primary: NodeRecord | null | undefined;
 };
 
-/** Like `chooseRotation`, for nodes whose state is known. */
+/** Like `chooseRotation`, but also for nodes that take no traffic. */
 export function legacyRotation(
   nodes: readonly NodeRecord[],
   { state, cluster, counted, primary, policy, isInPanic, atMs }: LegacyInputs,
@@ -28,6 +29,7 @@ export function legacyRotation(
     primary !== undefined && allows(state, "undampedPrimary") ? primary : soleClaimant(state, cluster);
   const budget = new RemovalBudget(state, counted, policy.removalBudget, atMs);
   const place = (node: NodeRecord): Placement => {
+    if (node.state === "unknown") return placeOfUnknown(node);
     if (node.state === "healthy")
       return node.addr !== undamped?.addr && policy.isDampingEnabled && !isInPanic && isSuppressed(node, atMs)
         ? { place: "out", rule: "damping" }

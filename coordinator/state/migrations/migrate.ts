@@ -3,13 +3,13 @@
  * Log entries (`codec.ts`) and snapshots (`snapshot.ts`) pass through it, whether they come from a data directory, a
  * backup, etcd or the leader. The rules are in docs/decisions/mixed-versions.md.
  */
-import type { ReplicatedConfig } from "../../common/config/model.js";
-import type { BalancerConfig } from "../../common/config/schema/balancers/balancer.js";
-import type { ProxyTargetConfig } from "../../common/config/schema/balancers/proxy-target.js";
-import type { NodeRecord, RequestRecord } from "./model.js";
-import type { RolloutRecord } from "./proxies/model.js";
-import { firstRotation, placeOfOverlay } from "./nodes/rotation.js";
-import { stableJson } from "./state.js";
+import type { ReplicatedConfig } from "../../../common/config/model.js";
+import type { BalancerConfig } from "../../../common/config/schema/balancers/balancer.js";
+import type { ProxyTargetConfig } from "../../../common/config/schema/balancers/proxy-target.js";
+import type { NodeRecord, RequestRecord } from "../model.js";
+import type { RolloutRecord } from "../proxies/model.js";
+import { firstRotation, placeOfOverlay } from "../nodes/rotation.js";
+import { stableJson } from "../state.js";
 
 type Part = Readonly<Record<string, unknown>>;
 

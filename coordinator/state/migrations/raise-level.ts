@@ -1,13 +1,13 @@
-import { nodeKey } from "../../common/model/node.js";
-import { backfillConfigOrigin } from "./config/config-history.js";
-import { markExplicitDefaults } from "./config/explicit-defaults.js";
-import type { ExplicitDefaults } from "./config/explicit-defaults.js";
-import { ACCEPTED, refused } from "./context.js";
-import type { ApplyContext } from "./context.js";
-import { SINCE, allows, levelOf, currentMembers } from "./features.js";
-import type { CommandResult } from "./model.js";
-import { firstRotation } from "./nodes/rotation.js";
-import { quoteList } from "./state.js";
+/** The command that raises the feature level, and the one-time conversions of the state that some levels need. */
+import { nodeKey } from "../../../common/model/node.js";
+import { markExplicitDefaults } from "./explicit-defaults.js";
+import type { ExplicitDefaults } from "./explicit-defaults.js";
+import { ACCEPTED, refused } from "../context.js";
+import type { ApplyContext } from "../context.js";
+import { SINCE, allows, levelOf, currentMembers } from "../features.js";
+import type { CommandResult } from "../model.js";
+import { firstRotation } from "../nodes/rotation.js";
+import { quoteList } from "../state.js";
 
 type RaiseFeatureLevelCommand = {
   readonly type: "raiseFeatureLevel";
@@ -59,4 +59,16 @@ function markJoinedNodes({ state }: ApplyContext): void {
   );
   for (const [key, node] of state.nodes)
     if (node.role === "replica" || promoted.has(key)) state.nodes.set(key, { ...node, hasJoined: true });
+}
+
+/** The first configuration is applied before the feature level is raised, so its origin is recovered from its event. */
+function backfillConfigOrigin({ state }: ApplyContext): void {
+  const { config, events } = state;
+  const event = events.findLast(
+    ({ type, data }) => type === "config" && data["revision"] === config.revision,
+  );
+  if (event === undefined) return;
+  const { atMs, data } = event;
+  const by = typeof data["by"] === "string" ? data["by"] : "";
+  state.config = { ...config, origin: { atMs, by, reason: "", what: "" } };
 }

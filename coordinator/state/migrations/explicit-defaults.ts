@@ -5,7 +5,7 @@
 import type { ReplicatedConfig } from "../../../common/config/model.js";
 import type { BalancerConfig } from "../../../common/config/schema/balancers/balancer.js";
 import type { ApplyContext } from "../context.js";
-import { asStored, balancerAtLevel, migrateConfig } from "../migrate.js";
+import { asStored, balancerAtLevel, migrateConfig } from "./migrate.js";
 
 export type ExplicitDefaults = {
   /** The configuration that was parsed. */

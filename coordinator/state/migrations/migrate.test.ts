@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { parseConfigText } from "../../common/config/load.js";
-import type { ReplicatedConfig } from "../../common/config/model.js";
-import { withoutFields } from "../../test/support/cluster-config.js";
-import { restoreMachine, snapshotOf } from "../../test/support/snapshots.js";
-import { encodeCommand } from "./codec.js";
-import type { Command } from "./commands.js";
-import { StateMachine } from "./machine.js";
-import type { CommandResult } from "./model.js";
+import { parseConfigText } from "../../../common/config/load.js";
+import type { ReplicatedConfig } from "../../../common/config/model.js";
+import { withoutFields } from "../../../test/support/cluster-config.js";
+import { restoreMachine, snapshotOf } from "../../../test/support/snapshots.js";
+import { encodeCommand } from "../codec.js";
+import type { Command } from "../commands.js";
+import { StateMachine } from "../machine.js";
+import type { CommandResult } from "../model.js";
 
 const YAML = "clusters: {web: {type: tcp, balancers: {edge: {type: haproxy, path: /lb.cfg, reload: none}}}}";
 const CURRENT = parse(YAML);
