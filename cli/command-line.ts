@@ -7,7 +7,7 @@ import type { CommandContext } from "./commands/command.js";
 import { DuckctlCommand } from "./commands/command.js";
 import { loadCommand, addCommandStubs, addHelpHint } from "./commands/commands.js";
 import { examplesText } from "./commands/examples.js";
-import { EXIT, exitCodeOf } from "../common/exit-code.js";
+import { EXIT, EXIT_MEANINGS, exitCodeOf } from "../common/exit-code.js";
 import type { CliIo } from "./io.js";
 import { DEFAULT_SERVER, optionWarnings } from "./input/options.js";
 import { sanitizedIo } from "./output/sanitize.js";
@@ -82,12 +82,12 @@ export function buildProgram(context: CommandContext, writeErr: CliIo["err"] = c
     .version(VERSION, "-V, --version", "print the version")
     .option(
       "-s, --server <host:port,...>",
-      `coordinator addresses, tried in order (default: DUCK_SERVER, then the context, then ${DEFAULT_SERVER})`,
+      `coordinators, tried in order: HOST:PORT, HOST or unix:/PATH (default: DUCK_SERVER, then the context, then ${DEFAULT_SERVER})`,
     )
     .option("--cacert <file>", "CA certificate for TLS (default: DUCK_CACERT)")
     .option("--cert <file>", "client certificate for mTLS (default: DUCK_CERT)")
     .option("--key <file>", "private key of the client certificate (default: DUCK_KEY)")
-    .option("--token <token>", "access token (default: DUCK_TOKEN)")
+    .option("--token <token>", "access token; over TLS it needs only --cacert (default: DUCK_TOKEN)")
     .option("--context <name>", "saved connection settings (default: DUCK_CONTEXT, then the current context)")
     .option("--stale", "allow stale data: read from the coordinator without contacting the leader")
     .addOption(
@@ -99,6 +99,7 @@ export function buildProgram(context: CommandContext, writeErr: CliIo["err"] = c
     .enablePositionalOptions(false)
     .configureOutput({ writeOut: io.out, writeErr })
     .addHelpText("afterAll", ({ command }) => examplesText(command))
+    .addHelpText("after", exitCodesText)
     .exitOverride();
 
   addCommandStubs(program);
@@ -133,6 +134,11 @@ export function buildProgram(context: CommandContext, writeErr: CliIo["err"] = c
     await prepareYaml();
   });
   return program;
+}
+
+function exitCodesText(): string {
+  const lines = Object.entries(EXIT_MEANINGS).map(([code, meaning]) => `  ${code.padEnd(4)} ${meaning}`);
+  return ["", "Exit codes:", ...lines].join("\n");
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT */

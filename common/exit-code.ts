@@ -4,18 +4,28 @@ import { ClusterduckError } from "./errors.js";
 /** Exit codes, the same for all programs. */
 export const EXIT = {
   ok: 0,
-  /** Any failure that has no code of its own. `config diff` also returns it when it finds differences. */
   failed: 1,
-  /** The command line or the configuration is invalid. */
   usage: 2,
   notFound: 3,
   unreachable: 4,
-  /** The command worked, but found something unhealthy, or `wait` timed out. */
   degraded: 5,
   conflict: 6,
   denied: 7,
   interrupted: 130,
 } as const;
+
+/** For `duckctl --help` and the reference. */
+export const EXIT_MEANINGS: Readonly<Record<(typeof EXIT)[keyof typeof EXIT], string>> = {
+  0: "success",
+  1: "failure, and a retry may help; or config diff found differences",
+  2: "invalid command line, value or configuration",
+  3: "not found",
+  4: "no coordinator is reachable, there is no leader, or the request timed out",
+  5: "a check or test found a failure, or wait timed out",
+  6: "conflict: the item exists, has changed, or is in the wrong state",
+  7: "authentication failed or permission denied",
+  130: "interrupted by Ctrl-C",
+};
 
 const BY_CODE: Partial<Readonly<Record<ErrorCode, number>>> = {
   INVALID_ARGUMENT: EXIT.usage,

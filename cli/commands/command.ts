@@ -36,6 +36,12 @@ export class DuckctlCommand extends Command {
     return this.command("list").alias("ls").description(description);
   }
 
+  /** Adds sentences to the description. Only the command's own help and the reference show them, not lists of commands. */
+  details(text: string): this {
+    const summary = this.description();
+    return this.summary(summary).description(`${summary}\n\n${text}`);
+  }
+
   /** Adds an option whose value is parsed to milliseconds. @param byDefault A duration such as "10s". */
   durationOption(flags: string, description: string, byDefault?: string): this {
     const option = durationOption(flags, description);

@@ -53,6 +53,7 @@ export function addConfigCommands(config: DuckctlCommand, context: CommandContex
     .command("validate")
     .argument("[file]", "the configuration file, or - for standard input", DEFAULT_CONFIG_PATH)
     .description("validate a configuration file and report all problems; needs no coordinator")
+    .details("Also loads the plugins that the file names.")
     .action(async (file: string) => {
       const parsed = parseConfigText(await readConfigArgument(file, io), resolve(file), io.env);
       const { replicated } = parsed;
@@ -129,6 +130,9 @@ export function addConfigCommands(config: DuckctlCommand, context: CommandContex
     .option("--reason <text>", REASON_HELP)
     .option("-y, --yes", "do not ask before removing a cluster, most of its nodes, or its primary")
     .description("replace the whole configuration atomically")
+    .details(
+      "Exits with code 2 if a large removal needs confirmation and there is no terminal, and with 6 if the configuration has changed meanwhile.",
+    )
     .sessionAction(async (session, file: string, options: ApplyOptions) => {
       const yaml = await readConfigArgument(file, io);
       const { reason = "" } = options;
@@ -147,6 +151,7 @@ export function addConfigCommands(config: DuckctlCommand, context: CommandContex
     .option("--reason <text>", REASON_HELP)
     .option("-y, --yes", "do not ask for confirmation")
     .description("apply an earlier configuration as a new revision")
+    .details("The leader reads secret files and environment variables again.")
     .sessionAction(async (session, when: When, options: ApplyOptions) => {
       const { reason = "" } = options;
       const input = { revertTo: await resolveRevision(session, when), reason };
@@ -156,7 +161,9 @@ export function addConfigCommands(config: DuckctlCommand, context: CommandContex
   config
     .command("edit")
     .option("--reason <text>", REASON_HELP)
-    .description("edit the configuration in $EDITOR and apply the result")
+    .description(
+      "edit the configuration in $VISUAL or $EDITOR and apply the result; rejected edits are saved to a file",
+    )
     .sessionAction((session, { reason }: { reason?: string }) => editConfig(session, reason));
 }
 

@@ -41,10 +41,12 @@ function lastSeen({ lastHeardAt, state }: Coordinator): string {
 
 /** `duckctl coordinators`: shows and changes the membership and the leader, and prints logs. */
 export function addCoordinatorCommands(coordinators: DuckctlCommand): void {
-  coordinators.listCommand("list coordinators with their role and state").sessionAction(async (session) => {
-    const answer = await session.control.listCoordinators({}, session.call);
-    printList(session, COORDINATOR_LIST, answer.coordinators);
-  });
+  coordinators
+    .listCommand("list coordinators with their role and state; -o wide explains disk and etcd problems")
+    .sessionAction(async (session) => {
+      const answer = await session.control.listCoordinators({}, session.call);
+      printList(session, COORDINATOR_LIST, answer.coordinators);
+    });
 
   coordinators
     .command("get")

@@ -37,6 +37,7 @@ export function addClusterRestartCommand(clusters: DuckctlCommand): void {
     .command("restart")
     .argument("<cluster>")
     .description("rolling restart: drain each node, run a command on its host, and wait until it is healthy")
+    .details("Exits with code 1 if the restart stops.")
     .requiredOption("--command <name>", "an entry in agent.commands of the nodes' agents")
     .addOption(
       countOption(

@@ -23,6 +23,7 @@ const FAILOVERS_SHOWN = 5;
 
 export function defineStatus(status: DuckctlCommand, context: CommandContext): void {
   status
+    .details("Counts of healthy nodes exclude spares and nodes with an override; the table counts all nodes.")
     .option("-w, --watch", "refresh on every event, until Ctrl-C")
     .addOption(
       new Option("--check", `exit with code ${EXIT.degraded} if any problem is an error`).conflicts("watch"),

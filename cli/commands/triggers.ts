@@ -64,7 +64,7 @@ export function addTriggerCommands(triggers: DuckctlCommand, context: CommandCon
   triggers
     .command("test")
     .argument("<trigger>", "its name, or CLUSTER/NAME")
-    .description("send a trigger's notifications, marked as a test; runs no commands")
+    .description("send a trigger's notifications, marked as a test; runs no commands and records no run")
     .sessionAction(async (session, name: string) => {
       const found = await findTrigger(session, name);
       const { actions } = await session.control.runTrigger({ ...found, isTest: true }, session.call);

@@ -5,6 +5,7 @@ import type { GlobalOptions } from "../client/session.js";
 import type { CommandContext, DuckctlCommand } from "./command.js";
 
 export function defineVersion(version: DuckctlCommand, { io }: CommandContext): void {
+  version.details("The commit ends in -dirty for a build with uncommitted changes.");
   version.action(async (_options, command: Command) => {
     const { output } = command.optsWithGlobals<GlobalOptions>();
     if (output === "json" || output === "yaml") {

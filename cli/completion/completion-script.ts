@@ -51,7 +51,9 @@ export function completionScript(shell: Shell): string {
 }
 
 export function defineCompletion(completion: DuckctlCommand, { io }: CommandContext): void {
-  completion.addArgument(new Argument("<shell>").choices(SHELLS)).action((shell: Shell) => {
-    io.out(completionScript(shell));
-  });
+  completion
+    .addArgument(new Argument("<shell>", "the shell that loads the script").choices(SHELLS))
+    .action((shell: Shell) => {
+      io.out(completionScript(shell));
+    });
 }

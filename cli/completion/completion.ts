@@ -79,7 +79,7 @@ async function candidatesAt(
   }
   const visible = command.createHelp().visibleCommands(command);
   if (visible.length > 0)
-    return visible.map((each) => ({ word: each.name(), description: each.description() }));
+    return visible.map((each) => ({ word: each.name(), description: each.summary() || each.description() }));
   return argumentCandidates(command, position.positionals, position.names);
 }
 

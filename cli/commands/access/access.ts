@@ -48,7 +48,7 @@ export function addAccessCommands(access: DuckctlCommand): void {
     .argument("<name>", "the token's owner or purpose")
     .addOption(roleOption("the token's role").default("viewer"))
     .addOption(clusterOption("limit the token to these clusters"))
-    .durationOption("--valid <duration>", "how long the token is valid", "30d")
+    .durationOption("--valid <duration>", "how long the token is valid, from 1m to 400d", "30d")
     .description("create an access token; it is shown only once")
     .sessionAction(async (session, name: string, options: GrantOptions & { valid: number }) => {
       // Generated locally: only the hash is sent, and the coordinators first see the token when it is used.

@@ -13,6 +13,9 @@ import type { CommandContext, DuckctlCommand } from "../command.js";
 
 /** `duckctl contexts`: named connection settings, stored in the user's configuration directory. */
 export function addContextCommands(contexts: DuckctlCommand, { io }: CommandContext): void {
+  contexts.details(
+    "Contexts are stored in $DUCK_CONTEXTS, or in clusterduck/contexts.yaml under $XDG_CONFIG_HOME (default: ~/.config).",
+  );
   contexts.listCommand("list contexts; * marks the current one").action(async () => {
     const { current, contexts: saved } = await readContexts(io.env);
     const rows = Object.entries(saved).map(([name, { server = "", cacert = "", cert = "", key = "" }]) => ({

@@ -25,7 +25,9 @@ export function addTlsCommands(tls: DuckctlCommand, context: CommandContext): vo
   defineTlsInit(tls.command("init"), context);
 
   withIssueOptions(tls.command("issue"))
-    .addArgument(new Argument("<role>").choices(TLS_ROLES))
+    .addArgument(
+      new Argument("<role>", "the kind of certificate; a coordinator is a member").choices(TLS_ROLES),
+    )
     .addArgument(
       new Argument("<name>", "the ID of the coordinator or agent, or the name of the user").argParser(
         parseTlsName,
@@ -43,7 +45,10 @@ export function addTlsCommands(tls: DuckctlCommand, context: CommandContext): vo
     });
 
   withIssueOptions(tls.command("renew"))
-    .argument("[file...]", "certificates to renew (default: those that expire soon)")
+    .argument(
+      "[file...]",
+      "certificates to renew (default: those that expire soon or are from a replaced CA)",
+    )
     .option("--all", "renew all certificates in the directory")
     .option("--authority", "renew the CA certificate; its key and the certificates it signed stay valid")
     .description("renew certificates, with new keys and the same identities")
@@ -87,7 +92,7 @@ function grantFor(role: TlsRole, options: Partial<GrantOptions>): { readonly gra
 export function defineTlsInit(init: DuckctlCommand, { io }: CommandContext): void {
   withIssueOptions(init)
     .description(
-      "create a certificate authority (CA) and certificates for this host's coordinator, agent and duckctl",
+      "create a certificate authority (CA) and certificates for this host's coordinator, agent and duckctl; never replaces a CA",
     )
     .addOption(
       new Option("--cluster <name>", "the name of this installation")
@@ -96,7 +101,7 @@ export function defineTlsInit(init: DuckctlCommand, { io }: CommandContext): voi
     )
     .addOption(
       new Option("--name <name>", "ID of this host's coordinator and agent")
-        .default(hostname())
+        .default(hostname(), "this host's name")
         .argParser(parseTlsName),
     )
     .addOption(hostOption())
@@ -111,7 +116,8 @@ function folderOption(): Option {
 
 /** Adds the options of every command that signs certificates. */
 function withIssueOptions(command: Command): Command {
-  const description = "how long certificates are valid (default: 397d; ten years for the CA)";
+  const description =
+    "how long certificates are valid, from 10m up to the CA's expiry (default: 397d; ten years for the CA)";
   return command.addOption(folderOption()).addOption(durationOption("--lifetime <duration>", description));
 }
 

@@ -16,11 +16,8 @@ export function defineBalancerReload(reload: DuckctlCommand, context: CommandCon
   reload
     .argument("<balancer>")
     .option("--no-wait", "only request the reload")
-    .description("reload all proxies of a load balancer, even if nothing has changed")
-    .addHelpText(
-      "after",
-      "\nExits with code 1 if a proxy fails to reload, or has not confirmed it within --timeout.",
-    )
+    .description("reload all proxies of a load balancer and their certificates, even if nothing has changed")
+    .details("Exits with code 1 if a proxy fails to reload, or has not confirmed it within --timeout.")
     .sessionAction(async ({ control, call, io }, name: string, { wait }: { wait: boolean }) => {
       const waitMs = wait ? Math.min(Math.ceil(call.timeoutMs), WAIT_MAX_MS) : 0;
       const timeoutMs = Math.max(call.timeoutMs, waitMs + RESPONSE_MS);

@@ -33,12 +33,15 @@ export function defineEvents(events: DuckctlCommand, context: CommandContext): v
   events
     .option("-f, --follow", "stream new events until Ctrl-C")
     .addOption(
-      new Option("--since <when>", "start at a time (1h, 2026-01-31T19:24:05Z) or after an event ID")
+      new Option(
+        "--since <when>",
+        "start at a time (1h, 2026-01-31T19:24:05Z; UTC by default) or after an event ID",
+      )
         .argParser((text: string) => parseSince(text, context.io.nowMs()))
         .default(null, "all retained events"),
     )
     .addOption(
-      new Option("--type <types>", "only these types, separated by commas")
+      new Option("--type <types>", "only these types, separated by commas; agent matches all agent events")
         .choices(TYPE_PREFIXES)
         // Overrides the parser of `choices` to accept lists and full type names. The coordinator validates them.
         .argParser((text: string) => text.split(",").map((type) => type.trim())),

@@ -29,6 +29,9 @@ type MeasurementsOf = ((row: Uptime) => Measurements | undefined) | null;
 /** `duckctl uptime`: shows the availability of all clusters, or of one cluster and its nodes. */
 export function defineUptime(uptime: DuckctlCommand): void {
   uptime
+    .details(
+      "Percentages are rounded down. UNKNOWN is the part of NO-DATA that may hide downtime. P50 and P99 (check latency) and LAG (current replication lag) are not available with --until.",
+    )
     .option("--since <when>", "start of the period: a duration before its end, or a time", "30d")
     .option("--until <time>", "end of the period, for example 2026-03-01T14:30:00Z (default: now)")
     .sessionAction(async (session, cluster?: string) => {

@@ -24,6 +24,9 @@ import { explainCluster } from "./explain-cluster.js";
 /** `duckctl explain`: shows why a node or a cluster is in its state, with the evidence. */
 export function defineExplain(explain: DuckctlCommand): void {
   explain
+    .details(
+      "For a node: its latest checks, the votes, the resulting actions and request failures. For a cluster: its rotation, safeguards and recent changes.",
+    )
     .option(
       "--balancer <balancer>",
       "look up the argument as a server name in this load balancer's configuration",

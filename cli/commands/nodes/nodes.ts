@@ -48,13 +48,20 @@ export function addNodeCommands(nodes: DuckctlCommand): void {
     .command("add")
     .argument("<cluster>")
     .argument("<addr>", "host:port, [v6]:port or unix:/path")
-    .argument("[attributes...]", "NAME=VALUE, for example weight=10 backup=true")
+    .argument(
+      "[attributes...]",
+      "NAME=VALUE, for example weight=10 backup=true; numbers and booleans keep their type",
+    )
     .description("add a node to a cluster")
     .addOption(tagOption())
     .option("--if-absent", "succeed if the node already exists with the same attributes and tags")
     .sessionAction(runAddNode);
 
-  withRemoveAction(nodeCommand(nodes, "remove").alias("rm").description("remove a node from its cluster"));
+  withRemoveAction(
+    nodeCommand(nodes, "remove")
+      .alias("rm")
+      .description("remove a node from its cluster; a Redis primary switches over first"),
+  );
 
   addPrimaryCommands(nodes);
 

@@ -22,7 +22,7 @@ const SHOWN_MAX = 5;
 const IDLE_RULES = new Set(["standby", "weight", "attribute"]);
 
 export function defineWait(wait: DuckctlCommand, context: CommandContext): void {
-  wait.addHelpText("after", "\nWaits for --timeout (default: 10s), then exits with code 5.");
+  wait.details("Waits for --timeout (default: 10s), then exits with code 5.");
   wait
     .command("nodes")
     .alias("node")
@@ -30,7 +30,10 @@ export function defineWait(wait: DuckctlCommand, context: CommandContext): void 
     .argument("[addr]")
     .description("wait until a node, or every node of a cluster, meets a condition")
     .addOption(
-      new Option("--for <condition>", "a node state, or in or out of rotation")
+      new Option(
+        "--for <condition>",
+        "a node state, or in or out of rotation; with automatic failover, healthy also requires a primary or replica role",
+      )
         .choices(NODE_CONDITIONS)
         .default("in" satisfies NodeCondition),
     )
@@ -60,6 +63,9 @@ export function defineWait(wait: DuckctlCommand, context: CommandContext): void 
     .alias("balancer")
     .argument("[balancer]")
     .description("wait until every proxy is in sync")
+    .details(
+      "If a change cannot be rendered, the proxies stay in sync with their last configuration, and status reports the error.",
+    )
     .option("--verbose", "print the load balancers once they are in sync")
     .sessionAction(async (session, name: string | undefined, options: { verbose?: true }) => {
       let names: readonly string[] = [];

@@ -27,7 +27,8 @@ export function addMeasurementMetrics(
     }),
   };
   registry.registerMetric(latency as unknown as Histogram);
-  const help = "Largest replication lag among a cluster's connected Redis replicas in bytes";
+  const help =
+    "Largest replication lag among a cluster's connected Redis replicas in bytes; absent if unknown";
   gaugesIn(registry).labelled("replication_lag_bytes", help, ["cluster"], (self) => {
     for (const cluster of clusters()) {
       const bytes = measurements.lagBytesOf({ cluster, addr: "" });

@@ -58,7 +58,7 @@ function addProcessMetrics(registry: Registry, { schedule }: ControlContext): vo
 
 function addStateGauges(registry: Registry, { replica }: ControlContext): void {
   const { labelled } = gaugesIn(registry);
-  labelled("nodes", "Number of nodes by state", ["cluster", "state"], (self) => {
+  labelled("nodes", "Number of nodes by state, including zeros", ["cluster", "state"], (self) => {
     for (const cluster of Object.keys(replica.state.config.value.clusters)) {
       for (const state of NODE_STATES) self.set({ cluster, state }, 0);
     }
@@ -82,7 +82,7 @@ function addStateGauges(registry: Registry, { replica }: ControlContext): void {
     for (const { cluster, overlay } of replica.state.nodes.values())
       if (overlay !== null) self.inc({ cluster, overlay: overlay.kind });
   });
-  labelled("panic", "1 for clusters in panic mode", ["cluster"], (self) => {
+  labelled("panic", "1 for a cluster in panic mode, otherwise absent", ["cluster"], (self) => {
     for (const cluster of replica.state.panics.keys()) self.set({ cluster }, 1);
   });
 }
@@ -164,7 +164,7 @@ function addDeliveryGauges(registry: Registry, { balancers }: ControlContext): v
 function addCertificateGauge(registry: Registry, { tls }: ControlContext): void {
   if (tls === null || tls === undefined) return;
   const { labelled } = gaugesIn(registry);
-  const help = "Unix time at which a certificate expires";
+  const help = "Unix time at which the own or the authority certificate expires";
   labelled("cert_not_after_timestamp_seconds", help, ["certificate"], (self) => {
     const { own, authorities } = tls.material;
     self.set({ certificate: "own" }, own.notAfterMs / 1000);
@@ -186,7 +186,7 @@ function addEntryCounters(registry: Registry, { replica }: ControlContext): void
   });
   const runs = new Counter({
     name: `${METRIC_PREFIX}trigger_runs_total`,
-    help: "Finished trigger attempts",
+    help: "Trigger attempts that succeeded or failed",
     labelNames: ["cluster", "trigger", "outcome"],
     registers,
   });
