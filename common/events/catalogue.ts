@@ -1,18 +1,19 @@
 // Fields that several event types share.
-const BY = { by: "who made the change" };
-const AGENT = { agent: "the agent's ID", host: "its host name" };
-const MEMBER = { coordinator: "the coordinator's ID", raftAddress: "its Raft address" };
+const BY = { by: "" };
+const AGENT = { agent: "", host: "" };
+const MEMBER = { coordinator: "", raftAddress: "" };
 const AFFECTED_NODES = { addrs: "the first 10 affected nodes", nodes: "the number of affected nodes" };
-const DELIVERY = { balancer: "the load balancer", target: "the proxy", wantedGeneration: "the desired hash" };
+const DELIVERY = { balancer: "", target: "the proxy", wantedGeneration: "the desired hash" };
 const FAILOVER = {
-  id: "the failover's ID",
+  id: "",
   kind: "`failover`, `switchover`, `resumed`, `adopted` or `initial`",
   from: "the previous primary, or null",
 };
 
 /**
  * All event types: when each is emitted, and the fields of its `data` besides `message`, `cluster` and `addr`.
- * docs/reference/events.md is generated from this table. Never rename a type: users' programs depend on them.
+ * A field whose name says enough has an empty description. docs/reference/events.md is generated from this table.
+ * Never rename a type: users' programs depend on them.
  */
 export const EVENTS = {
   state: {
@@ -54,8 +55,8 @@ export const EVENTS = {
   pool: {
     when: "A server in a pool changed its phase",
     data: {
-      server: "the server's ID",
-      agent: "the agent that runs it",
+      server: "",
+      agent: "",
       phase: "`starting`, `serving`, `missing`, `stopping`, `stopped` or `failed`",
     },
   },
@@ -73,16 +74,16 @@ export const EVENTS = {
   },
   incident: {
     when: "An incident was opened, updated, escalated, acknowledged or resolved",
-    data: { id: "the incident's ID", phase: "`opened`, `worse`, `unacknowledged`, `acknowledged` or `over`" },
+    data: { id: "", phase: "`opened`, `worse`, `unacknowledged`, `acknowledged` or `over`" },
   },
   config: {
     when: "A configuration was applied",
     data: {
-      revision: "the new revision",
+      revision: "",
       replaced: "the previous revision",
       source: "`file` or `api`",
       ...BY,
-      reason: "the reason, if given",
+      reason: "",
       added: "cluster names",
       removed: "cluster names",
       changed: "cluster names",
@@ -90,11 +91,11 @@ export const EVENTS = {
   },
   "agent.found": {
     when: "An agent connected, reconnected or restarted",
-    data: { ...AGENT, zone: "its zone", version: "its version", bootId: "changes with every start" },
+    data: { ...AGENT, zone: "", version: "", bootId: "changes with every start" },
   },
   "agent.lost": {
     when: "An agent disconnected. Its nodes keep their states",
-    data: { ...AGENT, zone: "its zone", cause: "the cause" },
+    data: { ...AGENT, zone: "", cause: "" },
   },
   "agent.removed": {
     when: "A disconnected agent was removed, with the nodes it declared",
@@ -102,7 +103,7 @@ export const EVENTS = {
   },
   "agent.drained": {
     when: "A host drain started",
-    data: { ...AGENT, nodes: "each drained `CLUSTER/ADDRESS`", reason: "the reason, if given", ...BY },
+    data: { ...AGENT, nodes: "each drained `CLUSTER/ADDRESS`", reason: "", ...BY },
   },
   "agent.undrained": {
     when: "A host drain ended",
@@ -111,7 +112,7 @@ export const EVENTS = {
   leader: {
     when: "A coordinator won a leader election",
     data: {
-      coordinator: "the leader's ID",
+      coordinator: "",
       since: "the time of the election",
       before: "the previous leader",
       reason: "why the leader changed, if known",
@@ -127,7 +128,7 @@ export const EVENTS = {
   },
   "coordinator.added": {
     when: "A coordinator joined",
-    data: { ...MEMBER, version: "its version", ...BY },
+    data: { ...MEMBER, version: "", ...BY },
   },
   "coordinator.removed": {
     when: "A coordinator was removed",
@@ -136,14 +137,14 @@ export const EVENTS = {
   "coordinator.lost": {
     when: "A coordinator has been unavailable for 10 seconds while the others have a quorum",
     data: {
-      coordinator: "the coordinator's ID",
+      coordinator: "",
       since: "when it was last seen",
       cause: "the problem it reports, if any",
     },
   },
   "coordinator.found": {
     when: "A coordinator is available again",
-    data: { coordinator: "the coordinator's ID", since: "when it became unavailable" },
+    data: { coordinator: "", since: "when it became unavailable" },
   },
   "certificate.ending": {
     when: "A coordinator, agent or CA certificate expires within 30 days, or within a third of its lifetime if that is shorter. For a coordinator that renews its own, it means that the renewal fails",
@@ -180,7 +181,7 @@ export const EVENTS = {
   restart: {
     when: "A rolling restart started or changed its status",
     data: {
-      id: "the restart's ID",
+      id: "",
       status: "`running`, `paused`, `stopped`, `cancelling`, `cancelled` or `completed`",
       command: "the name of the agents' command",
       problem: "why it stopped",
@@ -190,26 +191,26 @@ export const EVENTS = {
   "restart.node": {
     when: "A node in a rolling restart changed its phase",
     data: {
-      id: "the restart's ID",
+      id: "",
       phase: "`pending`, `draining`, `restarting`, `recovering`, `done`, `failed` or `skipped`",
     },
   },
   "run.finished": {
     when: "A trigger run succeeded, or its last attempt failed",
     data: {
-      run: "the run's ID",
-      trigger: "the trigger's name",
+      run: "",
+      trigger: "",
       outcome: "`succeeded` or `failed`",
       exitCode: "the last command's exit code, or null",
       signal: "the signal that killed it, or null",
-      attempts: "the number of attempts",
+      attempts: "",
       host: "`agent ID` or `coordinator ID`, with `run_on`",
     },
   },
   "delivery.converged": {
     when: "A proxy is in sync",
     data: {
-      balancer: "the load balancer",
+      balancer: "",
       target: "the ID of the proxy's agent or of an Envoy, or `local`",
       wantedGeneration: "the hash of the desired configuration",
       appliedGeneration: "the hash of the running configuration",
@@ -217,7 +218,7 @@ export const EVENTS = {
   },
   "delivery.failed": {
     when: "A proxy failed to apply its configuration, or is not connected to any coordinator",
-    data: { ...DELIVERY, appliedGeneration: "the running hash", error: "the cause" },
+    data: { ...DELIVERY, appliedGeneration: "the running hash", error: "" },
   },
   "delivery.late": {
     when: "A proxy has not confirmed a change for 10 seconds. `delivery.converged` follows when it does",
@@ -226,8 +227,8 @@ export const EVENTS = {
   rollout: {
     when: "A rollout of load balancer settings advanced or was rolled back",
     data: {
-      balancer: "the load balancer",
-      revision: "the configuration revision",
+      balancer: "",
+      revision: "",
       kind: "`canary`, `everywhere`, `settled` or `returned` (rolled back)",
       proxy: "the affected proxy; null for all",
       reason: "the cause of a rollback; empty if requested",
@@ -238,8 +239,8 @@ export const EVENTS = {
     data: {
       ...FAILOVER,
       to: "the node being promoted",
-      reason: "the reason, if recorded",
-      by: "who requested the change",
+      reason: "",
+      by: "",
     },
   },
   failover: {
@@ -247,7 +248,7 @@ export const EVENTS = {
     data: {
       ...FAILOVER,
       to: "the new primary",
-      reason: "the reason, if recorded",
+      reason: "",
       isDone: "false if it was aborted",
       note: "details, such as why it was aborted",
       pauseMs: "how long writes were unavailable; null if unknown",
@@ -260,7 +261,7 @@ export const EVENTS = {
   "fence.started": {
     when: "An agent reported that a Redis primary was fenced. If no coordinator was reachable, the event is later than the fence",
     data: {
-      id: "the fence's ID",
+      id: "",
       reason: "`expired` (the lease), `replaced`, `restarted` or `external` (by the leader or an operator)",
       since: "when the fence began",
       isPrimary: "false if the server was already replaced, so the fence is no downtime",
@@ -269,7 +270,7 @@ export const EVENTS = {
   "fence.ended": {
     when: "A cluster whose primary was fenced accepts writes again",
     data: {
-      id: "the fence's ID",
+      id: "",
       reason: "as in `fence.started`",
       since: "when the fence began",
       durationMs: "the time until writes resumed",

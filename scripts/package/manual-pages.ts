@@ -1,23 +1,12 @@
 import type { Command } from "commander";
 
-import { agentDaemon } from "../../agent/daemon.js";
-import { AGENT_MODULES } from "../../bin/src/agent-modules.js";
-import { COORDINATOR_DAEMON } from "../../bin/src/coordinator-daemon.js";
-import { buildProgram } from "../../cli/command-line.js";
-import { loadCommand } from "../../cli/commands/commands.js";
 import { EXAMPLES, pathOf } from "../../cli/commands/examples.js";
-import { SILENT_IO } from "../../cli/io.js";
-import { buildDaemonCommands } from "../../common/daemon/command-line.js";
 import { VERSION } from "../../common/version.js";
+import { commandsOf, commandTrees } from "../command-trees.js";
 
 /** Generates the man pages, by file name, from the help texts of every command. */
 export async function manualPages(): Promise<Readonly<Record<string, string>>> {
-  const context = { io: SILENT_IO, exit: () => undefined };
-  const tool = buildProgram(context);
-  for (const command of tool.commands) await loadCommand(command, context);
-  const daemons = [agentDaemon(AGENT_MODULES), COORDINATOR_DAEMON].map((daemon) =>
-    buildDaemonCommands(daemon, ["run"], SILENT_IO, () => undefined),
-  );
+  const { tool, daemons } = await commandTrees();
   const pages = [...daemons.map((program) => ({ program, section: 8 })), { program: tool, section: 1 }];
   return Object.fromEntries(
     pages.map(({ program, section }) => [
@@ -70,7 +59,7 @@ function examplesOf(command: Command): readonly string[] {
 function describe(command: Command): readonly string[] {
   return [
     `.SS ${escapeRoff(usageOf(command))}`,
-    escapeRoff(command.description()),
+    command.description().split("\n\n").map(escapeRoff).join("\n.PP\n"),
     ...argumentsAndOptionsOf(command),
     ...(examplesOf(command).length === 0 ? [] : [".PP", "Examples:", ...examplesOf(command)]),
     ...commandsOf(command).flatMap(describe),
@@ -79,13 +68,6 @@ function describe(command: Command): readonly string[] {
 
 function usageOf(command: Command): string {
   return command.createHelp().commandUsage(command);
-}
-
-function commandsOf(command: Command): readonly Command[] {
-  return command
-    .createHelp()
-    .visibleCommands(command)
-    .filter((each) => each.name() !== "help");
 }
 
 function argumentsAndOptionsOf(command: Command): readonly string[] {

@@ -5,20 +5,17 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { create } from "@bufbuild/protobuf";
 
-import { COORDINATOR_MODULES } from "../../bin/src/coordinator-modules.js";
 import { configJsonSchema } from "../../common/config/json-schema.js";
 import { EVENTS } from "../../common/events/catalogue.js";
 import { EXIT } from "../../common/exit-code.js";
 import { enumWord } from "../../common/wire/enums.js";
 import { toPlain } from "../../common/wire/plain.js";
-import type { ControlContext } from "../../coordinator/api/context.js";
-import { createMetrics } from "../../coordinator/api/http/metrics/metrics.js";
-import type { CoordinatorCore } from "../../coordinator/module.js";
 import type { RunRecord } from "../../coordinator/state/model.js";
 import { eventVariables } from "../../coordinator/triggers/environment.js";
 import { file_clusterduck_v1_control } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { file_clusterduck_v1_model } from "../../proto/gen/clusterduck/v1/model_pb.js";
 import { ALWAYS_PASSED } from "../../common/triggers/actions/action.js";
+import { declaredMetrics } from "../../scripts/reference/metrics.js";
 import { testProgram } from "../support/test-program.js";
 import { ROOT } from "./baseline.js";
 import type { Entries } from "./baseline.js";
@@ -63,15 +60,11 @@ function jsonMessages(): Entries {
   ]);
 }
 
-/** From the registry, because a scrape shows only the labels of series that exist at that moment. */
 function metrics(): Entries {
-  const context = { version: "0", tls: {}, replica: { onApplied: () => undefined } };
-  const { registry } = createMetrics(context as unknown as ControlContext);
-  for (const module of COORDINATOR_MODULES) module.metrics?.(registry, context as unknown as CoordinatorCore);
-  return registry.getMetricsAsArray().flatMap((metric) => {
-    const { labelNames } = metric as unknown as { readonly labelNames: readonly string[] };
-    return [`${metric.name}: ${metric.type}`, ...labelNames.map((label) => `${metric.name}{${label}}`)];
-  });
+  return declaredMetrics().flatMap(({ name, type, labelNames }) => [
+    `${name}: ${type}`,
+    ...labelNames.map((label) => `${name}{${label}}`),
+  ]);
 }
 
 /** Of an event that has every optional part. */
