@@ -137,7 +137,7 @@ export const clusterKeys = {
     .absentIf(true)
     .printedIfAbsent(true)
     .describe(
-      "Redis with `failover: auto`: without coordinators, the primary accepts writes while its promotable replicas replicate from it",
+      "Redis with `failover: auto`: without coordinators, the primary accepts writes while its watched replicas replicate from it",
     ),
   passWithoutChecks: defaulted("pass_without_checks", z.boolean(), false).describe(
     "Without health checks, treat the nodes as healthy instead of unknown",
