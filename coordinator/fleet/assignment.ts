@@ -16,7 +16,7 @@ import { mayAccessCluster } from "./fleet.js";
 import type { AppliedEntry } from "../replica/replica.js";
 import { definitionOf } from "../state/commands.js";
 import type { NodeRecord, StateView } from "../state/model.js";
-import { networkScopeOf, commonNetwork } from "../state/nodes/traffic.js";
+import { networkScopeOf, commonNetwork } from "../state/nodes/network-scope.js";
 import { clusterConfig, clusterNodes, declaredNodes } from "../state/state.js";
 
 export type PlannedAgent = VerifiedLocation & { readonly id: string; readonly isConnected: boolean };

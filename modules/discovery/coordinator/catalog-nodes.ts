@@ -4,7 +4,7 @@ import { publicAttributes } from "../../../common/config/secrets/public-attribut
 import type { CatalogCluster, CatalogNode } from "../../../common/model/discovery/catalog.js";
 import type { ServiceNodes } from "../../../common/model/discovery/services.js";
 import { ownTags } from "../../../common/model/tags.js";
-import { networkScopeOf } from "../../../coordinator/state/nodes/traffic.js";
+import { networkScopeOf } from "../../../coordinator/state/nodes/network-scope.js";
 import type { NodeRecord } from "../../../coordinator/state/model.js";
 import { trafficWeightOf } from "./service-nodes.js";
 

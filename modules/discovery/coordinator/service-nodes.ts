@@ -3,7 +3,8 @@ import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import type { ServiceNode, ServiceNodes } from "../../../common/model/discovery/services.js";
 import { ownTags } from "../../../common/model/tags.js";
 import { NO_VERDICT_GRACE_MS } from "../../../common/model/delivery.js";
-import { networkScopeOf, placeNodesByRole } from "../../../coordinator/state/nodes/traffic.js";
+import { networkScopeOf } from "../../../coordinator/state/nodes/network-scope.js";
+import { placeNodesByRole } from "../../../coordinator/state/nodes/traffic.js";
 import type { NodeRecord, StateView } from "../../../coordinator/state/model.js";
 import { isAssessed } from "../../../coordinator/state/state.js";
 

@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { RAFT_DEFAULTS } from "../../../coordinator/log/raft/config.js";
 import type { RaftConfig } from "../../../coordinator/log/raft/config.js";
 import { ZERO_POSITION, NO_HARD_STATE } from "../../../coordinator/log/raft/entry.js";
@@ -86,7 +87,8 @@ export class SteppedMember extends RaftMember {
 
   /** Takes a snapshot at the applied index, and keeps `keptEntries` entries before it in memory. */
   snapshot(keptEntries: number): void {
-    if (this.startSnapshot(() => keptEntries) !== null) this.#writes.pop()?.();
+    assert(this.startSnapshot(() => keptEntries) !== null, `"${this.id}" has nothing to snapshot`);
+    this.#writes.pop()?.();
   }
 
   /** Loses all state that is not on disk, including the write in flight. */
