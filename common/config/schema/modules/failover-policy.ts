@@ -66,7 +66,7 @@ export const failoverPolicy = section({
     "Backups of each kind to keep per cluster and host. With 0, a diverged server waits for an operator",
   ),
   maxBackupBytes: optionalOr("max_backup_size", backupSize(size), UNSET_BACKUP_BYTES).describe(
-    "A server with a larger diverged dataset stays fenced until you raise the limit, or discard its data with `duckctl nodes resync`. Default: the free disk space",
+    "A server with a larger diverged dataset stays fenced until you raise the limit, or discard its data with `duckctl nodes resync`. Default: no limit, but a backup needs twice its size in free disk space",
   ),
   connectBy: defaulted("connect_by", z.enum(["name", "ip"]), "name")
     .absentIf("name")
