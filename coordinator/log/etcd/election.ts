@@ -39,12 +39,20 @@ export class EtcdElection {
     return leader.id === memberId && !isCaughtUp ? null : { ...leader, term: this.#termOf(leader) };
   }
 
-  leadership(): Leadership {
+  /**
+   * The current leadership. Notifies the listeners if it has changed. The lease expires without an event, and a caller
+   * that has seen that must also be notified of the renewal.
+   */
+  announce(): Leadership {
     const { record, memberId } = this.#options;
     const leader = this.leader();
-    if (leader !== null) return { leaderId: leader.id, term: leader.term, isLeader: leader.id === memberId };
-    const term = Math.max(this.#announced?.term ?? 0, this.#termOf(record.leader));
-    return { leaderId: null, term, isLeader: false };
+    const leaderId = leader?.id ?? null;
+    const term = leader?.term ?? Math.max(this.#announced?.term ?? 0, this.#termOf(record.leader));
+    if (leaderId !== this.#announced?.leaderId || term !== this.#announced.term) {
+      this.#announced = { leaderId, term, isLeader: leaderId === memberId };
+      this.listeners.announce(this.#announced);
+    }
+    return this.#announced;
   }
 
   /** Takes the leader key if it is free, and catches up if this coordinator holds it, as it may after a transfer. */
@@ -73,14 +81,6 @@ export class EtcdElection {
       this.#isCampaigning = false;
     }
     onCampaigned();
-  }
-
-  /** Notifies the listeners if the leader or the term has changed. */
-  announce(): void {
-    const leadership = this.leadership();
-    if (leadership.leaderId === this.#announced?.leaderId && leadership.term === this.#announced.term) return;
-    this.#announced = leadership;
-    this.listeners.announce(leadership);
   }
 
   #termOf(leader: LeaderKey | null): number {

@@ -4,6 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { TestContext } from "node:test";
+import { systemClock } from "../../../common/async/clock.js";
 import { atEnd } from "../../../test/support/at-end.js";
 import { createAuthority } from "../../../test/support/certificates.js";
 import { temporaryFolder } from "../../../test/support/coordinator-program.js";
@@ -270,6 +271,22 @@ longTest(
     await assert.rejects(open("c9"), { code: "CONFLICT" });
   },
 );
+
+test("a subscriber that finds no leader just after a stall is notified when the leader is known again", async (t) => {
+  const { open } = newTier(t);
+  let stalledMs = 0;
+  const clock = { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + stalledMs };
+  const logs = [await open("c1", { clock }), await open("c2", { clock })];
+  // Any response of etcd during the stall would announce it, so the reads of the start must have ended.
+  await until(() => logs.every((log) => (log.status().storeSilentMs ?? 0) > 500), "both are idle");
+
+  stalledMs = 60_000;
+  const known = logs.map((log) => log.leadership().leaderId);
+  for (const [at, log] of logs.entries()) log.onLeadership(({ leaderId }) => (known[at] = leaderId));
+
+  assert.deepEqual(known, [null, null]);
+  await until(() => known.every((id) => id !== null), "both are notified of a leader");
+});
 
 test("leadership is not transferred without a running successor", async (t) => {
   const log = await newTier(t).open("c1");

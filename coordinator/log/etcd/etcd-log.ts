@@ -129,7 +129,7 @@ export class EtcdLog implements ReplicatedLog {
   }
 
   leadership(): Leadership {
-    return this.#election.leadership();
+    return this.#election.announce();
   }
 
   onLeadership(callback: (leadership: Leadership) => void): () => void {
