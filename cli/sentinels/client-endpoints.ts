@@ -1,7 +1,6 @@
 /** Verifies that Sentinel clients have an address to ask once the Sentinels stop monitoring. */
 import { messageOf } from "../../common/errors.js";
-import { parseAddress } from "../../common/model/address.js";
-import { isLoopbackHost } from "../../common/net/loopback.js";
+import { isLocalAddress } from "../../common/net/loopback.js";
 import type { GetStatusResponse } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliSession } from "../client/session.js";
 import { sendOnce } from "./resp-client.js";
@@ -26,8 +25,8 @@ export function reportEndpoints(
   const all = [...addresses, ...(agents.length > AGENTS_NAMED_MAX ? [`${agents.length} agents`] : agents)];
   if (all.length > 0) {
     session.io.out(`clusterduck serves Sentinel clients at ${all.join(", ")}\n`);
-    const isLocalOnly = agents.length === 0 && addresses.every(isLocal);
-    if (isLocalOnly && !sentinels.every(({ address }) => isLocal(address)))
+    const isLocalOnly = agents.length === 0 && addresses.every(isLocalAddress);
+    if (isLocalOnly && !sentinels.every(({ address }) => isLocalAddress(address)))
       warn("Sentinel clients on other hosts cannot reach a loopback address");
     return [];
   }
@@ -84,9 +83,4 @@ function coordinatorEndpoints({ coordinators }: GetStatusResponse): readonly str
   return coordinators.flatMap(({ sentinelAddress, state }) =>
     state === "missing" ? [] : sentinelAddress || [],
   );
-}
-
-function isLocal(text: string): boolean {
-  const address = parseAddress(text);
-  return address.kind === "unix" || isLoopbackHost(address.host);
 }

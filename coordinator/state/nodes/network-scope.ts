@@ -1,7 +1,6 @@
 /** A loopback or unix address is valid only in one network namespace. */
 import { memoizeByObject } from "../../../common/memoize.js";
-import { parseAddress } from "../../../common/model/address.js";
-import { isLoopbackHost } from "../../../common/net/loopback.js";
+import { isLocalAddress } from "../../../common/net/loopback.js";
 import type { NodeRecord, StateView } from "../model.js";
 
 /** The identity of the network in which a node's address is valid. Empty if it is valid everywhere, null if unknown. */
@@ -24,8 +23,5 @@ export function commonNetwork({ members }: Pick<StateView, "members">, ownNetwor
   return ownNetwork;
 }
 
-/** Whether the node has a loopback or unix address. Cached, because parsing costs more than the rest of a lookup. */
-const hasLocalAddress = memoizeByObject(({ addr }: NodeRecord): boolean => {
-  const address = parseAddress(addr);
-  return address.kind === "unix" || isLoopbackHost(address.host);
-});
+/** Cached, because parsing costs more than the rest of a lookup. */
+const hasLocalAddress = memoizeByObject(({ addr }: NodeRecord): boolean => isLocalAddress(addr));
